@@ -1,4 +1,4 @@
-"""What the routes get from the process that they run in."""
+"""What the routes get from the process that they run in. All are coroutines: FastAPI hands any other to a thread."""
 
 from collections.abc import AsyncIterator
 from typing import Annotated
@@ -11,7 +11,7 @@ from api.services import Services
 from api.starter import Starter
 
 
-def services(connection: HTTPConnection) -> Services:
+async def services(connection: HTTPConnection) -> Services:
     found: Services = connection.app.state.services
     return found
 
@@ -19,7 +19,7 @@ def services(connection: HTTPConnection) -> Services:
 Given = Annotated[Services, Depends(services)]
 
 
-def starter(given: Given) -> Starter:
+async def starter(given: Given) -> Starter:
     return Starter(
         client=given.temporal,
         facts=given.store.facts,
@@ -30,7 +30,7 @@ def starter(given: Given) -> Starter:
     )
 
 
-def runs(given: Given) -> Runs:
+async def runs(given: Given) -> Runs:
     return Runs(client=given.temporal, store=given.store)
 
 
