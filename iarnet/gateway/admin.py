@@ -25,9 +25,9 @@ class Admin:
     """A client of the admin socket, which is opened at the first question."""
 
     def __init__(self, path: Path) -> None:
-        self._http = httpx.AsyncClient(
-            transport=httpx.AsyncHTTPTransport(uds=str(path)), base_url="http://envoy", timeout=_TIMEOUT_S
-        )
+        # There is no TLS to verify, and to read the trusted authorities takes 25 ms.
+        transport = httpx.AsyncHTTPTransport(uds=str(path), verify=False)
+        self._http = httpx.AsyncClient(transport=transport, base_url="http://envoy", timeout=_TIMEOUT_S)
 
     async def aclose(self) -> None:
         await self._http.aclose()

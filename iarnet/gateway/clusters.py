@@ -4,7 +4,6 @@ Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/cluster/v3/cl
 detection, circuit breakers and endpoint.
 """
 
-from collections.abc import Iterable
 from datetime import timedelta
 from functools import lru_cache
 from pathlib import Path
@@ -99,8 +98,7 @@ def cluster(
     """Its endpoints come separately: a change of them touches no connection of the others.
 
     With a `check`, an endpoint gets requests once it has passed it; what changes is written to `journal`. Without
-    `http2`, instances hear HTTP/1.1 also from clients that speak HTTP/2. Not to be changed: whoever asks for the same
-    gets the same, as each change of an app asks for all of its clusters.
+    `http2`, instances hear HTTP/1.1 also from clients that speak HTTP/2.
     """
     by_http = protocol in HTTP_PROTOCOLS or _by_grpc(check)
     counted = [*stats.kept(name, protocol), *(breakers.kept(name) if limits else [])]
@@ -182,14 +180,14 @@ def _by_grpc(check: HealthCheck | None) -> bool:
     return check is not None and check.type == "grpc"
 
 
-def load_assignment(name: str, port: int, endpoints: Iterable[Endpoint], *, ejection: Ejection | None = None) -> Any:
+@lru_cache(maxsize=2_000)
+def load_assignment(name: str, port: int, endpoints: tuple[Endpoint, ...], ejection: Ejection | None) -> Any:
     """Where the endpoints of a cluster are, at the service's `port`, and which of them get new requests.
 
     A held one gets none, but what it works on can end. While one is held and none is active and well, new requests
     wait. They do so at a lower priority, which is used as long as the higher has nobody who is well. Where answers
     decide on `ejection`, an instance is not taken out for connections, so that nothing has to be done about that.
     """
-    endpoints = list(endpoints)
     known: dict[str, Endpoint] = {}
     for endpoint in sorted(endpoints, key=lambda e: (e.state == "active", e.instance)):
         known[endpoint.address] = endpoint  # an address that was given away again belongs to the active one

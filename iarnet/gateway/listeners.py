@@ -8,6 +8,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -126,6 +127,7 @@ def places(services: Iterable[Service], publish_address: str) -> list[Place]:
     return [_place(address, port, behind) for (address, port, _), behind in found.items()]
 
 
+@lru_cache(maxsize=256)
 def listener(place: Place, *, only_http: bool, log: Path | None = None) -> Any:
     """`only_http` closes a port for HTTP to everything else, which otherwise goes to its one service as it is."""
     common = {

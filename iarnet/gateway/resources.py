@@ -15,7 +15,10 @@ from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
 from iarnet.planning.leading import Lead, Leading
 
 Resources = dict[str, dict[str, Message]]
-"""Type URL → name → resource. Every name begins with the app's: those of several apps can be served together."""
+"""Type URL → name → resource. Every name begins with the app's: those of several apps can be served together.
+
+No resource is to be changed: each change of an app asks for all of its own, and gets those again that stay the same.
+"""
 
 CLUSTER = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
 ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
@@ -59,20 +62,20 @@ def resources(
             name, protocol=service.protocol, check=service.health, journal=journal, **_bounds(service)
         )
         instances = _of(revision, behind[service.component])
-        found[ENDPOINTS][name] = load_assignment(name, service.port, instances, ejection=service.ejection)
+        found[ENDPOINTS][name] = load_assignment(name, service.port, instances, service.ejection)
         if named and service.protocol in HTTP_PROTOCOLS and not _knows_http2(service):
             # Browsers speak HTTP/2 to whoever has a certificate, and most applications don't.
             first = first_version(name)
             found[CLUSTER][first] = cluster(
                 first, protocol=service.protocol, http2=False, check=service.health, **_bounds(service)
             )
-            found[ENDPOINTS][first] = load_assignment(first, service.port, instances, ejection=service.ejection)
+            found[ENDPOINTS][first] = load_assignment(first, service.port, instances, service.ejection)
     for place in places(services, publish_address):
+        taken = tuple(tuple(leads[service.name]) for service in place.services)
         # A user's route says that this is HTTP for sure; what is not must not slip past the route.
-        routed = place.http and any(service.name in leads for service in place.services)
-        found[LISTENER][place.name] = listener(place, only_http=routed, log=access_log)
+        found[LISTENER][place.name] = listener(place, only_http=place.http and any(taken), log=access_log)
         if place.http:
-            found[ROUTES][place.name] = route_configuration(place.name, place.services, leads)
+            found[ROUTES][place.name] = route_configuration(place.name, place.services, taken)
     return found
 
 
@@ -90,5 +93,5 @@ def _revisions(leads: Iterable[Lead[Service]]) -> list[tuple[Service, int]]:
     return [(service, revision) for (_, revision), service in sorted(named.items(), key=lambda item: item[0])]
 
 
-def _of(revision: int | None, endpoints: Sequence[Endpoint]) -> Sequence[Endpoint]:
-    return endpoints if revision is None else [e for e in endpoints if e.revision == revision]
+def _of(revision: int | None, endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+    return tuple(e for e in endpoints if revision in (None, e.revision))

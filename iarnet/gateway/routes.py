@@ -4,8 +4,9 @@ Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/rout
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from datetime import timedelta
+from functools import lru_cache
 from typing import Any
 
 from envoy.config.route.v3.route_pb2 import RouteConfiguration
@@ -26,10 +27,11 @@ a request waits for the successor of a held endpoint."""
 _NO_LIMIT = timedelta(0)
 
 
-def route_configuration(name: str, behind: Sequence[Service], leads: Mapping[str, Sequence[Lead[Service]]]) -> Any:
+@lru_cache(maxsize=32)  # few: each may have thousands of routes
+def route_configuration(name: str, behind: tuple[Service, ...], leads: tuple[tuple[Lead[Service], ...], ...]) -> Any:
     """For a listener with the services `behind` it: one gets every request, several are told apart by `Host`.
 
-    `leads` are users' routes, by the names of the services whose requests take them.
+    `leads` are users' routes, for each of these services those that its requests take.
     """
     alone = len(behind) == 1
     domains = _domains(behind)
@@ -41,12 +43,12 @@ def route_configuration(name: str, behind: Sequence[Service], leads: Mapping[str
                 **({} if alone else {"metadata": named(service.component)}),
                 "domains": ["*"] if alone else domains[service.name],
                 "routes": [
-                    *(_route(lead) for lead in _by_precedence(leads.get(service.name, ())) if lead.to),
+                    *(_route(lead) for lead in _by_precedence(its) if lead.to),
                     {"match": {"prefix": "/"}, "route": {"cluster": cluster_name(service), "timeout": _NO_LIMIT}},
                 ],
                 "retry_policy": _retry(TRIES),
             }
-            for service in behind
+            for service, its in zip(behind, leads, strict=True)
         ],
         validate_clusters={"value": False},
     )

@@ -111,6 +111,9 @@ class Route(Value):
     timeout_s: float | None = Field(default=None, gt=0)
     retries: int | None = Field(default=None, ge=0, le=10)
 
+    def __hash__(self) -> int:
+        return hash(self.id)
+
 
 class EndpointLoad(Value):
     """What an endpoint is doing now, as the gateway counts it. `ejected`: it has failed too often, and gets nothing

@@ -188,7 +188,7 @@ services = Table(
     Column("provider_id", Text, primary_key=True),
     Column("name", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
-    Column("service", Document(Service), nullable=False),
+    Column("service", Document(Service, kept=1000), nullable=False),
 )
 
 # Keyed like instances, and for the same reason.
@@ -199,7 +199,7 @@ endpoints = Table(
     Column("provider_id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("component", Text, nullable=False),
-    Column("endpoint", Document(Endpoint), nullable=False),
+    Column("endpoint", Document(Endpoint, kept=1000), nullable=False),
 )
 
 routes = Table(

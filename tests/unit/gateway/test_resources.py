@@ -319,3 +319,18 @@ def test_a_route_says_how_often_a_request_is_sent_again(retries: int | None, tim
     given = [policy for policy in policies if policy.retry_on]
     assert [policy.num_retries.value for policy in given] == times
     assert {policy.retry_on for policy in given} == {"connect-failure,refused-stream,reset-before-request"}
+
+
+def test_what_an_endpoint_does_not_concern_is_not_made_again() -> None:
+    def app(*more: Endpoint) -> Resources:
+        return of(service(), service(component="web"), route(headers={"beta": "yes"}), *more)
+
+    before = app()
+    after = app(Endpoint(app="shop", component="api", instance="new", provider_id="local", address="127.0.0.9"))
+    anew = [(kind, name) for kind, named in after.items() for name in named if named[name] is not before[kind][name]]
+    assert anew == [(ENDPOINTS, service().name)]
+
+
+def test_a_route_that_is_changed_under_its_name_is_made_again() -> None:
+    before, after = (of(service(), route(headers={"beta": value})) for value in ("yes", "no"))
+    assert before[ROUTES] != after[ROUTES]
