@@ -44,7 +44,7 @@ _WINDOWS = "it is for Windows"
 _BUILD = "images are built by the engine's own builder, which needs or knows no such thing"
 _PLACED = "where and how replicas run is decided by placement"
 _RELEASED = "a change is released as a whole, and goes back as a whole when a part of it fails"
-_ONE_NETWORK = "all components of an app share one network of their own, and no other app can reach it"
+_ONE_NETWORK = "all components of an app share one network of their own, which the engine keeps other apps out of"
 _LOCAL = "a volume is kept by the engine that its component runs on"
 
 SERVICE: Mapping[str, Field] = {
