@@ -16,6 +16,11 @@ def pytest_configure() -> None:
     gc.disable()
 
 
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Unit tests last: they are short and never wait, so that all processes have work until the end."""
+    items.sort(key=lambda item: item.nodeid.startswith("tests/unit/"))
+
+
 def pytest_collection_finish() -> None:
     """Leave what is there out of every later look."""
     gc.freeze()

@@ -8,7 +8,7 @@ from temporalio.testing import WorkflowEnvironment
 
 from workers.converter import CONVERTER
 from workers.search_attributes import ATTRIBUTES
-from workers.temporal_server import find
+from workers.temporal_server import TUNED, find
 
 
 @pytest.fixture(scope="session")
@@ -28,31 +28,32 @@ async def alone() -> AsyncIterator[Client]:
 @pytest.fixture
 async def renewing() -> AsyncIterator[Client]:
     """Of a Temporal that suggests at every step to continue as new."""
-    async with _temporal("--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=1") as client:
+    async with _temporal("limit.historyCount.suggestContinueAsNew=1") as client:
         yield client
 
 
 @pytest.fixture
 async def ageing() -> AsyncIterator[Client]:
     """Of a Temporal that suggests after a few steps to continue as new."""
-    async with _temporal("--dynamic-config-value", "limit.historyCount.suggestContinueAsNew=15") as client:
+    async with _temporal("limit.historyCount.suggestContinueAsNew=15") as client:
         yield client
 
 
 @pytest.fixture
 async def forgetful() -> AsyncIterator[Client]:
     """Of a Temporal that forgets within a second who was at work."""
-    async with _temporal("--dynamic-config-value", 'matching.PollerHistoryTTL="1s"') as client:
+    async with _temporal('matching.PollerHistoryTTL="1s"') as client:
         yield client
 
 
 @asynccontextmanager
-async def _temporal(*options: str) -> AsyncIterator[Client]:
+async def _temporal(*values: str) -> AsyncIterator[Client]:
+    """Tuned as a node's own is, and with these values of its dynamic configuration."""
     keyword, number = SearchAttributeKey.for_keyword, SearchAttributeKey.for_int
     async with await WorkflowEnvironment.start_local(
         dev_server_existing_path=find(""),
         data_converter=CONVERTER,
         search_attributes=[number(name) if kind == "Int" else keyword(name) for name, kind in ATTRIBUTES.items()],
-        dev_server_extra_args=options,
+        dev_server_extra_args=[part for value in (*TUNED, *values) for part in ("--dynamic-config-value", value)],
     ) as environment:
         yield environment.client
