@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 import docker
@@ -25,6 +26,8 @@ APP = "ladder"
 DEPTH = 4
 TIMES = 10
 PARALLEL = (2, 4, 8)
+TRIALS = 3
+"""Rounds after which only the quickest of the oracles goes on."""
 _READY_S = 30.0
 
 Graph = dict[str, tuple[str, ...]]
@@ -50,8 +53,8 @@ def _deploying(folder: Path, options: Options) -> list[Figure]:
     small, large = ladder(max(DEPTH, options.of(20))), ladder(max(DEPTH, options.of(100)))
     figures = []
     with node(folder / "node", engine_url(), kind=InstalledNode) as running:
-        for graph, times, goal in ((small, TIMES, 1.10), (large, 3, 1.05)):
-            figures += _compared(running, graph, folder / f"of-{len(graph)}", options.of(times), goal)
+        for graph, goal in ((small, 1.10), (large, 1.05)):
+            figures += _compared(running, graph, folder / f"of-{len(graph)}", options.of(TIMES), goal)
     return figures
 
 
@@ -59,17 +62,19 @@ def _compared(running: NodeProcess, graph: Graph, folder: Path, times: int, goal
     app = f"{APP}{len(graph)}"
     running.ok("import", application(folder / "ours", *_described(graph)).url, "--name", app)
     ways: dict[str, Callable[[], float]] = {"ours": lambda: _ours(running, app)}
-    ways |= {f"oracle, {n} at once": lambda n=n: _oracle(graph, n) for n in PARALLEL}  # type: ignore[misc]
+    oracles = {f"oracle, {n} at once": partial(_oracle, graph, n) for n in PARALLEL}
     if with_compose := shutil.which("docker-compose") is not None and len(graph) <= 20:
         ways["compose"] = lambda: _compose(graph, folder)
-    seconds: dict[str, list[float]] = {way: [] for way in ways}
+    seconds: dict[str, list[float]] = {way: [] for way in ways | oracles}
     _ours(running, app)  # the first plans, and finds out what images are
-    for _ in range(times):
-        for way, bring_up in ways.items():
+    for done in range(1, times + 1):
+        for way, bring_up in (ways | oracles).items():
             seconds[way].append(bring_up())
+        best = min(oracles, key=lambda way: statistics.median(seconds[way]))
+        if done == TRIALS:
+            oracles = {best: oracles[best]}
     running.finished(running.api("DELETE", f"/api/v1/apps/{app}?keep_data=false"))
     middle = {way: statistics.median(found) for way, found in seconds.items()}
-    best = min((way for way in ways if way.startswith("oracle")), key=lambda way: middle[way])
     ratio = middle["ours"] / middle[best]
     what = f"{len(graph)} components, depth {DEPTH}, from the request until all are healthy, median of {times}"
     figures = [
