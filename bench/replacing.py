@@ -26,6 +26,8 @@ COMPONENTS = ("redis", "postgres", "worker", "api", "web", "sockets", "calls")
 _AT_MOST_S = 900
 _SETTLES_S = 5.0
 _SHOWN = 5
+# A user asks again only when answered: a shop that is too slow is asked less often than the figure says.
+_HELD = 0.95
 
 
 @dataclass(frozen=True)
@@ -55,6 +57,7 @@ async def replacing(program: LoadProgram, folder: Path, options: Options) -> lis
             asked = [await each.stop() for each in users]
             from_outside, from_inside = _told(engine, outside), _told(engine, next(iter(after["inside"])))
     stayed = [c for c in COMPONENTS if before[c] & after[c]]
+    per_s = sum(each.per_s for each in asked)
     failures = [f"{f['problem']}" for each in asked for f in each.failures]
     for line in (*failures[:_SHOWN], *from_outside.first, *from_inside.first):
         options.say(line)
@@ -63,11 +66,11 @@ async def replacing(program: LoadProgram, folder: Path, options: Options) -> lis
         Figure(
             "every component of the shop replaced, each alone, then all at once, under"
             f" {sum(PER_S.values())} requests/s to web, which needs all the others: failed requests",
-            f"{len(failures)} of {sum(each.asked for each in asked):,} from outside,"
+            f"{len(failures)} of {sum(each.asked for each in asked):,} from outside, at {per_s:.0f}/s,"
             f" {from_inside.broken['http']} of {from_inside.done['http']:,} between components"
             + (f"; not replaced: {', '.join(stayed)}" if stayed else ""),
             "0",
-            met=not failures and not from_inside.broken["http"] and not stayed,
+            met=not (failures or from_inside.broken["http"] or stayed) and per_s >= _HELD * sum(PER_S.values()),
         ),
         Figure(
             "… WebSocket and gRPC streams of 3 s, 5 of each open on either side: broken",

@@ -1,19 +1,32 @@
-"""Products and orders in PostgreSQL. One connection a call: a restarted database needs no care here."""
+"""Products and orders in PostgreSQL."""
 
 import os
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import psycopg
 from psycopg.rows import dict_row
+from psycopg_pool import ConnectionPool
 
 DATABASE_URL = os.environ["DATABASE_URL"]
 SCHEMA = Path(__file__).with_name("schema.sql")
+CONNECTIONS = {"connect_timeout": 20, "row_factory": dict_row, "autocommit": True}
+readers = ConnectionPool(DATABASE_URL, kwargs=CONNECTIONS, timeout=20, open=False)
+
+
+def read(sql: str, *values: Any) -> list[dict[str, Any]]:
+    """Each connection that is kept may have been closed meanwhile, as the database was replaced."""
+    for _ in range(readers.max_size):
+        with readers.connection() as connection, suppress(psycopg.OperationalError):
+            return connection.execute(sql, values).fetchall()
+    return query(sql, *values)
 
 
 def query(sql: str, *values: Any) -> list[dict[str, Any]]:
-    with psycopg.connect(DATABASE_URL, connect_timeout=20, row_factory=dict_row) as connection:
+    """On a new connection, for what must not be tried twice."""
+    with psycopg.connect(DATABASE_URL, **CONNECTIONS) as connection:
         cursor = connection.execute(sql, values)
         return cursor.fetchall() if cursor.description else []
 
@@ -39,19 +52,19 @@ def _create() -> None:
 
 
 def products() -> list[dict[str, Any]]:
-    return query("SELECT id, name, cents FROM products ORDER BY id")
+    return read("SELECT id, name, cents FROM products ORDER BY id")
 
 
 def orders() -> list[dict[str, Any]]:
     """The last ten, newest first."""
-    return query(
+    return read(
         "SELECT orders.id, products.name AS product, status FROM orders JOIN products ON products.id = product_id"
         " ORDER BY orders.id DESC LIMIT 10"
     )
 
 
 def order(number: int) -> dict[str, Any] | None:
-    found = query("SELECT id, product_id AS product, status FROM orders WHERE id = %s", number)
+    found = read("SELECT id, product_id AS product, status FROM orders WHERE id = %s", number)
     return found[0] if found else None
 
 

@@ -23,7 +23,8 @@ cache = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, **C
 @asynccontextmanager
 async def prepared(app: FastAPI) -> AsyncIterator[None]:
     database.prepare()
-    yield
+    with database.readers:
+        yield
 
 
 app = FastAPI(title="Shop", lifespan=prepared)
@@ -42,7 +43,7 @@ def unavailable(request: Request, error: Exception) -> JSONResponse:
 @app.get("/health")
 def health() -> dict[str, bool]:
     """Healthy means useful: both services answer."""
-    database.query("SELECT 1")
+    database.read("SELECT 1")
     cache.ping()
     return {"ok": True}
 
