@@ -231,12 +231,7 @@ async def test_neighbours_find_each_other_by_name_and_strangers_do_not(world: Do
         assert found.ready, found.detail
     by_address = _connecting(server.address)
     assert (await world.provider.probe(neighbour.name, by_address)).ready
-    # Most times, not each: an engine opens the way for a moment when another test makes a network (decision 0069).
-    reached = 0
-    for _ in range(3):
-        reached += (await world.provider.probe(stranger.name, by_address)).ready
-        await asyncio.sleep(0.3)
-    assert reached <= 1
+    assert not (await world.provider.probe(stranger.name, by_address)).ready, "see decision 0069"
     assert not (await world.provider.probe(stranger.name, _connecting("web"))).ready
 
 
