@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 from hypothesis.stateful import run_state_machine_as_test as run_machine
 
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, NotFound, SpecMismatch, StaleEpoch
@@ -57,6 +57,11 @@ class StoreMachine(RuleBasedStateMachine):
         for app in self._names():
             self._run(self.store.apps.delete(app))
 
+    @initialize(git=GITS, data=st.data())
+    def have_one(self, git: GitSource, data: st.DataObject) -> None:
+        """With a change under way: from nothing, most steps would only hear that there is no such app."""
+        self.begin("a", git, "deploy", again=False, data=data)
+
     @rule(name=APPS, git=GITS, title=st.sampled_from(["", "Shop"]))
     def create(self, name: str, git: GitSource, title: str) -> None:
         with self._refused(self._taken(self.mine + name, git)):
@@ -69,12 +74,15 @@ class StoreMachine(RuleBasedStateMachine):
         self._run(self.store.apps.delete(app))
         self._gone(app)
 
-    @rule(name=APPS, seen_before=st.booleans())
-    def discard(self, name: str, seen_before: bool) -> None:
+    @rule(name=APPS, seen_before=st.booleans(), by_its_run=st.booleans())
+    def discard(self, name: str, seen_before: bool, by_its_run: bool) -> None:
         if app := self.apps.get(self.mine + name):
             seen = app.model_copy(update={"title": "before"}) if seen_before else app
-            assert self._run(self.store.apps.discard(seen)) is not seen_before
-            if not seen_before:
+            runs = {d.run_id for d in self.changes.values() if d.app == app.name and d.status == "running"}
+            run = min(runs, default="") if by_its_run else "another"
+            goes = not seen_before and runs <= {run}
+            assert self._run(self.store.apps.discard(seen, run)) is goes
+            if goes:
                 self._gone(app.name)
 
     @rule(name=APPS, git=st.none() | GITS, cause=CAUSES, again=st.booleans(), data=st.data())
@@ -250,7 +258,7 @@ class StoreMachine(RuleBasedStateMachine):
             id=f"{app.name}.{number}",
             number=number,
             epoch=app.epoch + 1,
-            previous_revision=app.revision,
+            previous_revision=_way_back(app, before),
             started_at=self.clock.now,
             **begin.model_dump(exclude={"git"}),
         )
@@ -278,6 +286,16 @@ class StoreMachine(RuleBasedStateMachine):
 
     def _run(self, call: Any) -> Any:
         return self.runner.run(call)
+
+
+def _way_back(app: App, changes: list[Deployment]) -> int:
+    """A change that has not ended well hands its own on; after a stop there is none."""
+    match changes:
+        case [*_, last] if last.status != "succeeded":
+            return last.previous_revision
+        case [*_, last] if last.cause == "stop":
+            return 0
+    return app.revision
 
 
 class Refused:
