@@ -19,6 +19,8 @@ NO_ENGINE = (
 )
 READY_SECONDS = 60
 STOP_SECONDS = 30
+APART = ("DOCKER-USER", "-j", "DOCKER-ISOLATION-STAGE-1")
+"""A second way to what keeps networks apart: the engine takes its own away whenever it makes one (decision 0069)."""
 
 
 def find_host() -> str | None:
@@ -44,6 +46,8 @@ def engine_up() -> str:
         if process.poll() is not None or time.monotonic() > deadline:
             raise SystemExit(f"dockerd did not come up within {READY_SECONDS} s; see {log_path('dockerd')}")
         time.sleep(0.1)  # nothing but the socket tells that it is ready
+    if not (_iptables("--check", *APART) or _iptables("--insert", *APART)):
+        say("engine  it has other firewall rules than Docker 20.10: none is added")
     say(f"engine  private dockerd started at {_own_host()} ({watch})")
     return _own_host()
 
@@ -61,6 +65,7 @@ def engine_down() -> None:
             raise SystemExit(f"dockerd {pid} still runs {STOP_SECONDS} s after SIGTERM; see {log_path('dockerd')}")
         time.sleep(0.1)
     _unmount_data()
+    _iptables("--delete", *APART)
     say(f"engine  private dockerd {pid} ended")
 
 
@@ -76,6 +81,10 @@ def _launch() -> subprocess.Popen[bytes]:
         return subprocess.Popen(
             argv, stdin=nothing, stdout=log, stderr=log, cwd="/", env=environment, start_new_session=True
         )
+
+
+def _iptables(*words: str) -> bool:
+    return subprocess.run(["iptables", "--wait", *words], capture_output=True, check=False).returncode == 0
 
 
 def _clear_remains() -> None:
