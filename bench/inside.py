@@ -87,6 +87,7 @@ async def inside(folder: Path, temporal: Temporal = _OWN, **given: Any) -> Async
         node_name=NODE,
         mode="standalone",
         listen_addr="127.0.0.1:0",
+        peer_listen_addr="none",
         temporal=temporal,
         docker=DockerSettings(host="none"),
         gateway=GatewaySettings(enabled=False),

@@ -71,10 +71,12 @@ async def _listening(server: "grpc.aio.Server", address: Address, files: tuple[b
     sealed, told = grpc.ssl_server_credentials([files]) if files else None, False
     while True:
         try:
+            # Tried first: whenever gRPC can't have a port, it says so past the log.
+            (await asyncio.get_running_loop().create_server(asyncio.Protocol, *address, start_serving=False)).close()
             if sealed is None:
                 return int(server.add_insecure_port(str(address)))
             return int(server.add_secure_port(str(address), sealed))
-        except RuntimeError as error:
+        except (OSError, RuntimeError) as error:
             if not told:
                 hint = "set `peer_listen_addr` to another address, or to `none`; it is tried again until it works"
                 log.warning("gRPC can't be answered", address=str(address), reason=str(error), hint=hint)

@@ -198,7 +198,9 @@ async def test_another_node_asks_it_over_tls(tmp_path: Path, projects: Projects)
             pass
 
 
-async def test_a_taken_port_is_answered_once_it_is_free(tmp_path: Path, projects: Projects) -> None:
+async def test_a_taken_port_is_answered_once_it_is_free(
+    tmp_path: Path, projects: Projects, capfd: pytest.CaptureFixture[str]
+) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, capture_logs() as logs:
         settings = Settings(data_dir=tmp_path, peer_listen_addr=f"127.0.0.1:{taken.getsockname()[1]}")
         async with answering(settings, projects, TOKEN):
@@ -207,6 +209,7 @@ async def test_a_taken_port_is_answered_once_it_is_free(tmp_path: Path, projects
             )
             taken.close()
             await asyncio.to_thread(until, lambda: _written(settings), "gRPC answers")
+    assert "already in use" not in capfd.readouterr().err, "it is said once, in the log"
 
 
 async def test_where_nothing_is_to_listen_nothing_does(tmp_path: Path, projects: Projects) -> None:
