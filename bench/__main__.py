@@ -27,6 +27,7 @@ from bench.restarting import restarting
 from bench.resuming import resuming
 from bench.servers import servers
 from bench.throughput import throughput
+from iarnet import garbage
 
 Row = Callable[[LoadProgram, Path, Options], Awaitable[list[Figure]]]
 
@@ -58,6 +59,7 @@ def main() -> None:
     if unknown := set(given.rows) - ROWS.keys():
         parser.error(f"no row is called {', '.join(sorted(unknown))}; there are {', '.join(ROWS)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as Ctrl-C, so that nothing of it stays
+    garbage.settle()  # as a node does: some of them run in this process
     print(asyncio.run(measure(given.rows or list(ROWS), Options(given.scale))))
 
 

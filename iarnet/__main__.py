@@ -2,14 +2,15 @@
 
 import gc
 
+from iarnet import garbage
+
 
 def main() -> None:
     """What an import makes stays until the end: to look for garbage among it takes a fifth of a short command."""
     gc.disable()
     from iarnet.cli.main import main as run
 
-    gc.freeze()
-    gc.enable()
+    garbage.settle()
     run()
 
 

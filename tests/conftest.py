@@ -6,6 +6,8 @@ import os
 import pytest
 from hypothesis import settings
 
+from iarnet import garbage
+
 # How long an example takes is said by the machine, not by the code.
 settings.register_profile("untimed", deadline=None)
 settings.load_profile("untimed")
@@ -23,8 +25,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_collection_finish() -> None:
     """Leave what is there out of every later look."""
-    gc.freeze()
-    gc.enable()
+    garbage.settle()
 
 
 def missing(what: str) -> None:

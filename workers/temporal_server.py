@@ -23,11 +23,11 @@ from iarnet import faults
 from iarnet.errors import Missing
 from iarnet.processes import started_with, until_ended
 
-# Without these a rate limit per shard (20 polls a second) adds about 50 ms to every dispatch.
 # `deploy/temporal/dynamicconfig.yaml` has the same.
 TUNED = (
+    # Without it a rate limit per shard (20 polls a second) adds about 50 ms to every dispatch. That of timers stays:
+    # nearly all of them are deadlines of what is done by then, and without a limit each is looked up alone.
     "history.transferProcessorMaxPollRPS=5000",
-    "history.timerProcessorMaxPollRPS=5000",
     # By default what is due within a second is done a second later: each first retry, each short pause.
     'history.timerProcessorMaxTimeShift="20ms"',
     "system.enableActivityEagerExecution=true",

@@ -1,9 +1,7 @@
 # What a Temporal server of ours needs to know beyond its defaults; the embedded one has the same.
 
-# Without these a rate limit per shard (20 polls a second) adds about 50 ms to every dispatch.
+# Without this a rate limit per shard (20 polls a second) adds about 50 ms to every dispatch.
 history.transferProcessorMaxPollRPS:
-  - value: 5000
-history.timerProcessorMaxPollRPS:
   - value: 5000
 # Without this what is due within a second is done a second later: each first retry, each short pause. It makes up for
 # clocks of several history hosts that differ, which with one there is no need for.

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from iarnet import garbage
 from iarnet.cli.arguments import is_app, pairs
 from iarnet.cli.exits import FAILED, OK
 from iarnet.cli.respawn import respawned
@@ -125,8 +126,7 @@ def _no_collection() -> Iterator[None]:
     """What an import makes stays for good: looking for garbage meanwhile finds none and was a tenth of the time."""
     gc.disable()
     yield
-    gc.freeze()
-    gc.enable()
+    garbage.settle()
 
 
 def _flags(

@@ -36,6 +36,7 @@ class Item(NamedTuple):
 
     version: str
     body: bytes
+    source: Message | None = None
     first: "Item | None" = None
 
 
@@ -44,8 +45,13 @@ Items = Mapping[str, Mapping[str, Item]]
 of that, or that and a part behind `#`."""
 
 
-def items(resources: Resources) -> Items:
-    return {t: {name: _item(message) for name, message in named.items()} for t, named in resources.items()}
+def items(resources: Resources, before: Items | None = None) -> Items:
+    """Those of `before` that were made of the very same message are taken again."""
+    known = {id(item.source): item for named in (before or {}).values() for item in named.values()}
+    return {
+        t: {name: known.get(id(message)) or _item(message) for name, message in named.items()}
+        for t, named in resources.items()
+    }
 
 
 def app_of(name: str) -> str:
@@ -315,7 +321,7 @@ class Conversation:
 
 def _item(message: Message) -> Item:
     body = message.SerializeToString(deterministic=True)
-    return Item(sha256(body).hexdigest()[:16], body, _first(message))
+    return Item(sha256(body).hexdigest()[:16], body, message, _first(message))
 
 
 def _first(message: Message) -> Item | None:
@@ -324,7 +330,7 @@ def _first(message: Message) -> Item | None:
     first = Cluster()
     first.CopyFrom(message)
     first.ClearField("health_checks")
-    return _item(first)
+    return _item(first)._replace(source=None)
 
 
 def _resource(name: str, type_url: str, item: Item) -> dict[str, Any]:

@@ -84,10 +84,10 @@ class AdsServer:
 
         With `insist`, what Envoy refuses is left out and tried again, instead of going back to what it had before.
         """
-        wanted = items(resources)
+        state = self._apps.get(app)
+        wanted = items(resources, state.wanted if state else None)
         if foreign := [name for named in wanted.values() for name in named if app_of(name) != app]:
             raise ValueError(f"resources of another app than {app}: {foreign}")
-        state = self._apps.get(app)
         if state is None:
             state = self._apps[app] = _App(wanted, {})
         self._unsettled.add(app)
