@@ -66,7 +66,8 @@ services:
   temporal:
     image: temporalio/server:1.32.0
     environment:
-      DB: postgres12
+      # This driver keeps its statements prepared; with `postgres12` the database parses each of them anew.
+      DB: postgres12_pgx
       POSTGRES_SEEDS: postgresql
       DB_PORT: 5432
       POSTGRES_USER: iarnet
