@@ -32,6 +32,19 @@ def application_error(error: IarnetError, count: int = 1) -> ApplicationError:
     return ApplicationError(message, error.details(), type=error.code, non_retryable=_is_final(error, count))
 
 
+def redacted(error: IarnetError, secrets: Secrets) -> IarnetError:
+    """As it may stand in a history."""
+    clean = secrets.redact
+    return type(error)(
+        clean(error.message),
+        where=clean(error.where),
+        hint=clean(error.hint),
+        component=error.component,
+        log=tuple(clean(line) for line in error.log),
+        observed=error.observed,
+    )
+
+
 def may_be_last(error: IarnetError) -> bool:
     """Whether the activity that runs may not be tried again after this. It may be: here killed nodes count, too."""
     return _is_final(error, activity.info().attempt)
@@ -162,7 +175,7 @@ class _Inbound(ActivityInboundInterceptor):
             return result
         except IarnetError as error:
             activity.logger.info("refused: %s", error.code)
-            raise application_error(self._redacted(error), self._errors.count(error)) from None
+            raise application_error(redacted(error, self._secrets), self._errors.count(error)) from None
         except FailureError:
             raise
         except Exception as error:
@@ -182,14 +195,3 @@ class _Inbound(ActivityInboundInterceptor):
                 raise
             place, hint = str(error.filename or ""), "Make room there; what waits for it goes on then."
             raise StoreUnavailable("There is no room left on a disk of the node.", where=place, hint=hint) from None
-
-    def _redacted(self, error: IarnetError) -> IarnetError:
-        clean = self._secrets.redact
-        return type(error)(
-            clean(error.message),
-            where=clean(error.where),
-            hint=clean(error.hint),
-            component=error.component,
-            log=tuple(clean(line) for line in error.log),
-            observed=error.observed,
-        )

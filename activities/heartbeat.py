@@ -10,7 +10,8 @@ _FIRST_S = 0.5
 _SHORTEST_S, _LONGEST_S = 1.0, 2.0
 _A_SECOND = 8
 
-_beating: set[asyncio.Task[None]] = set()
+_beating: set[bytes] = set()
+"""The tokens of their tasks."""
 
 
 @asynccontextmanager
@@ -18,17 +19,18 @@ async def heartbeating() -> AsyncIterator[None]:
     """Heartbeats until the block ends: cancellation reaches an activity only through its heartbeats.
 
     The first one comes after a pause: what is done by then needs none, and none could have told it anything. A local
-    activity has none: it is part of its run's task.
+    activity has none: it is part of its run's task. A block within another adds none.
     """
-    if activity.info().is_local:
+    info = activity.info()
+    if info.is_local or info.task_token in _beating:
         yield
         return
     task = asyncio.create_task(_beat())
-    _beating.add(task)
+    _beating.add(info.task_token)
     try:
         yield
     finally:
-        _beating.remove(task)
+        _beating.remove(info.task_token)
         task.cancel()
 
 

@@ -25,6 +25,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.work import Prepare
 from iarnet.placement.place import place
 from iarnet.planning.addresses import named
+from iarnet.planning.batches import batches
 from iarnet.planning.demands import credited, demand, leases, selected
 from iarnet.planning.desired import instance_specs
 from iarnet.planning.diff import Wanted, World, diff
@@ -74,7 +75,7 @@ class Planning:
         async with heartbeating():
             scene = await look(self._store, self._providers, self._owner, prepare.request.app)
             plan = await (self._towards(prepare, scene) if prepare.kind == "deploy" else self._away(prepare, scene))
-            plan = _routed(plan, scene, prepare.deployment.node)
+            plan = _batched(_routed(plan, scene, prepare.deployment.node))
             _check_size(plan)
             if not prepare.dry_run and not prepare.compensation:
                 await self._store.facts.save_plan(prepare.deployment.id, plan)
@@ -283,6 +284,12 @@ def _routed(plan: Plan, scene: Scene, node: str) -> Plan:
 
     routed = tuple(op.model_copy(update={"queue": queue(op)}) for op in plan.operations)
     return plan.model_copy(update={"operations": routed})
+
+
+def _batched(plan: Plan) -> Plan:
+    """What can't be taken back stays alone: of that it must be known for sure whether it was begun."""
+    alone = {each.operation for each in plan.lasting}
+    return plan.model_copy(update={"batches": batches(plan.operations, alone)})
 
 
 def _refuse_clashes(wanted: Sequence[Wanted], called_so: Sequence[Instance]) -> None:

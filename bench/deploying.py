@@ -7,9 +7,10 @@ import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
+from graphlib import TopologicalSorter
 from pathlib import Path
 
 import docker
@@ -122,15 +123,14 @@ def _oracle(graph: Graph, at_once: int) -> float:
     with _swept(client, f"oracle-{len(graph)}") as label, ThreadPoolExecutor(at_once) as pool:
         began = time.monotonic()
         client.create_network(label, "bridge", labels={label: ""})
-        ready: dict[str, Future[None]] = {}
-        waiting = dict(graph)
-        while waiting or not all(each.done() for each in ready.values()):
-            for name in [n for n, needs in waiting.items() if all(m in ready and ready[m].done() for m in needs)]:
-                del waiting[name]
-                ready[name] = pool.submit(_started, client, label, name)
-            time.sleep(0.001)
-        for each in ready.values():
-            each.result()
+        order = TopologicalSorter(graph)
+        order.prepare()
+        starting: dict[Future[None], str] = {}
+        while order.is_active():
+            starting |= {pool.submit(_started, client, label, name): name for name in order.get_ready()}
+            for each in wait(starting, return_when=FIRST_COMPLETED).done:
+                each.result()
+                order.done(starting.pop(each))
         return time.monotonic() - began
 
 

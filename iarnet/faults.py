@@ -43,6 +43,7 @@ POINTS = MappingProxyType(
         "instance.recorded": "a container is recorded, and nobody waits until it is ready",
         "instance.ready": "an instance is ready, and nobody is led to it",
         "deploy_instance.done": "users are led to an instance, and its run does not know",
+        "carry_out_batch.done": "many instances have come at once, and their run does not know",
         # Something goes.
         "instance.drained": "nobody is led to an instance any more, and it runs",
         "container.stopped": "a container is stopped, and still there",

@@ -19,6 +19,7 @@ import structlog
 from temporalio.client import Client, Interceptor, WorkflowExecution
 
 from activities.analyzing import Analyzing
+from activities.batching import Batching
 from activities.building import Building
 from activities.certifying import Certifying, watch_certificate
 from activities.deploying import Deploying
@@ -367,6 +368,7 @@ def _activities(settings: Settings, adapters: Adapters, watching: Watching, clie
             deploying.await_instance,
             deploying.remove_instance,
             deploying.release_provider,
+            Batching(deploying, secrets).carry_out_batch,
             watching.mend_instance,
             certifying.issue_certificate,
             reconciling.reconcile_provider,

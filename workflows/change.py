@@ -16,6 +16,7 @@ from activities.planning import Planning
 from activities.recording import Recording
 from activities.sourcing import Sourcing
 from activities.watching import Watching
+from iarnet.errors import IarnetError
 from iarnet.models.change import (
     AnalyzeRequest,
     Begin,
@@ -104,7 +105,7 @@ class Change:
         self._execution = Execution(self._plan, deployment.id, deployment.epoch, self.story.phase)
         try:
             await self._execution.run()
-        except ActivityError as error:
+        except (ActivityError, IarnetError) as error:
             stop_if_cancelled()
             failure = failure_of(error)
             known = failure.observed.keys() <= self._request.observed.keys()

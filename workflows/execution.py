@@ -1,7 +1,7 @@
 """Carrying out a plan: each operation starts as soon as everything it stands behind has ended well."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from temporalio import workflow
@@ -11,13 +11,17 @@ from activities.building import Building
 from activities.deploying import Deploying
 from activities.failures import failure_of
 from activities.options import BUILD, DEPLOY, REMOVE, Options, undoing
+from iarnet.errors import error_from
 from iarnet.models.change import ComponentPhase
 from iarnet.models.plan import Operation, Plan
-from iarnet.models.work import Effect
+from iarnet.models.work import Effect, Step
+from workflows.batch import attempt
 from workflows.reaching import on_node
 
 OnPhase = Callable[[Operation, ComponentPhase], None]
 
+# Patch: a worker of before it carries out the same plan one by one.
+_BATCHES = "many operations are one activity"
 _BEGUN: dict[str, ComponentPhase] = {
     "build": "building",
     "serve": "starting",
@@ -45,7 +49,10 @@ class Execution:
         self._epoch = epoch
         self._on_phase = on_phase
         self._undoing = undoing
+        self._operations = {op.id: op for op in plan.operations}
         self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._batches: dict[str, asyncio.Task[None]] = {}
+        self._over: set[str] = set()
         self._done: set[str] = set()
         self._failure: BaseException | None = None
         self.begun: set[str] = set()
@@ -57,8 +64,12 @@ class Execution:
         What has begun is let finish, so that a retry finds it done; what has not begun does not begin. Cancelled, it
         cancels what runs and waits for that, too.
         """
-        self._tasks = {op.id: asyncio.create_task(self._after(op)) for op in self.plan.operations}
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        batches = self.plan.batches if self.plan.batches and workflow.patched(_BATCHES) else ()
+        self._batches = {
+            id: task for ids in batches for task in [asyncio.create_task(self._batch(ids))] for id in ids
+        }
+        self._tasks = {op.id: asyncio.create_task(self._alone(op)) for op in self.plan.operations}
+        await asyncio.gather(*self._tasks.values(), *dict.fromkeys(self._batches.values()), return_exceptions=True)
         if self._failure:
             raise self._failure
 
@@ -67,41 +78,68 @@ class Execution:
         """What has not ended well."""
         return [op for op in self.plan.operations if op.id not in self._done]
 
-    async def _after(self, operation: Operation) -> None:
-        # No deadline of its own: each operation that it waits for has one. And no condition: all of those that wait
-        # would be asked after each event.
-        if before := [self._tasks[id] for id in operation.after if id in self._tasks]:
-            await workflow.wait(before)
-        if not self._stopped and self._done.issuperset(operation.after):
-            await self._carry_out(operation)
+    async def _batch(self, ids: Sequence[str]) -> None:
+        operations = [self._operations[id] for id in ids]
+        if await self._may_begin([id for op in operations for id in op.after if id not in ids]):
+            self.begun.update(ids)  # which of them were is not known of one that is cut short
+            await attempt([self._effect(op) for op in operations], self._hear, undoing=self._undoing)
 
-    @property
-    def _stopped(self) -> bool:
-        return self._failure is not None and not self._undoing
+    def _hear(self, step: Step) -> None:
+        operation = self._operations[step.operation]
+        if operation.id in self._over:
+            return
+        if step.state == "begun":
+            self._begin(operation)
+        else:
+            self._end(operation, error_from(step.failure.model_dump()) if step.failure else None)
 
-    async def _carry_out(self, operation: Operation) -> None:
-        self.begun.add(operation.id)
-        self._on_phase(operation, _BEGUN[operation.kind])
+    async def _alone(self, operation: Operation) -> None:
+        """Unless its batch has brought it to an end."""
+        if batch := self._batches.get(operation.id):
+            await workflow.wait([batch])
+        if operation.id in self._over or not await self._may_begin(operation.after):
+            return
+        self._begin(operation)
         try:
-            await self._effect(operation)
+            await self._carry_out(operation)
         except (Exception, asyncio.CancelledError) as error:
             # Also when it was cancelled: whoever waits for this one must not wait for ever.
-            self._failure = self._failure or error
-            if not is_cancelled_exception(error):
-                if failure_of(error).code != "SpecMismatch":  # what is not ours is not ours to remove
-                    self.failed.append(operation)
-                self._on_phase(operation, "failed")
-            return
-        self._done.add(operation.id)
-        self._on_phase(operation, _ended(operation))
+            self._end(operation, error)
+        else:
+            self._end(operation)
 
-    async def _effect(self, operation: Operation) -> None:
+    async def _may_begin(self, after: Sequence[str]) -> bool:
+        # No deadline of its own: each operation that it waits for has one. And no condition: all of those that wait
+        # would be asked after each event.
+        if before := [self._tasks[id] for id in dict.fromkeys(after) if id in self._tasks]:
+            await workflow.wait(before)
+        return (self._failure is None or self._undoing) and self._done.issuperset(after)
+
+    def _begin(self, operation: Operation) -> None:
+        self.begun.add(operation.id)
+        self._on_phase(operation, _BEGUN[operation.kind])
+
+    def _end(self, operation: Operation, error: BaseException | None = None) -> None:
+        self._over.add(operation.id)
+        if error is None:
+            self._done.add(operation.id)
+            self._on_phase(operation, _ended(operation))
+            return
+        self._failure = self._failure or error
+        if not is_cancelled_exception(error):
+            if failure_of(error).code != "SpecMismatch":  # what is not ours is not ours to remove
+                self.failed.append(operation)
+            self._on_phase(operation, "failed")
+
+    async def _carry_out(self, operation: Operation) -> None:
         if operation.kind == "commit":
             return
-        effect = Effect(app=self.plan.app, deployment_id=self._deployment_id, epoch=self._epoch, operation=operation)
         method, options = _METHODS[operation.kind]
         options = undoing(options) if self._undoing else options
-        await on_node(operation.queue, method, effect, summary=_summary(operation), options=options)
+        await on_node(operation.queue, method, self._effect(operation), summary=_summary(operation), options=options)
+
+    def _effect(self, operation: Operation) -> Effect:
+        return Effect(app=self.plan.app, deployment_id=self._deployment_id, epoch=self._epoch, operation=operation)
 
 
 _METHODS: dict[str, tuple[Any, Options]] = {

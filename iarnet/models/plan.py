@@ -63,7 +63,7 @@ class Lasting(Value):
 
 class Plan(Value):
     """What `iarnet plan` prints and a change executes. `notes` are things a person should know before; `lasting` is
-    what would be left if it was undone."""
+    what would be left if it was undone; each of `batches` names operations that are attempted in one activity."""
 
     app: AppName
     revision: int
@@ -74,6 +74,7 @@ class Plan(Value):
     placement: Placement = Placement()
     notes: tuple[str, ...] = ()
     lasting: tuple[Lasting, ...] = ()
+    batches: tuple[tuple[str, ...], ...] = ()
 
     @property
     def empty(self) -> bool:

@@ -38,6 +38,29 @@ class Effect(Value):
     operation: Operation
 
 
+class EffectBatch(Value):
+    """Effects of one node, in one activity. `signal` is what its run hears `BatchNews` by; `undoing`: one failure
+    keeps nothing from the rest but what stands behind it."""
+
+    effects: tuple[Effect, ...]
+    signal: str
+    undoing: bool = False
+
+
+class Step(Value):
+    """What has become of an operation in a batch. `failed` is final, and has a `failure`."""
+
+    operation: str
+    state: Literal["begun", "done", "failed"]
+    failure: Failure | None = None
+
+
+class BatchNews(Value):
+    """In the order in which it happened. A step may be told twice."""
+
+    steps: tuple[Step, ...] = ()
+
+
 class Outcome(Value):
     """The end of a change, to be recorded. `taken_back`: the settings that are to be as they were."""
 

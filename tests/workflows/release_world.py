@@ -10,6 +10,7 @@ from typing import Any
 
 from temporalio.client import Client, WorkflowFailureError, WorkflowHandle
 
+from activities.batching import Batching
 from activities.building import Building
 from activities.deploying import Deploying
 from activities.options import QUEUE
@@ -189,6 +190,7 @@ class World:
                 deploying.await_instance,
                 deploying.remove_instance,
                 deploying.release_provider,
+                Batching(deploying, self._secrets).carry_out_batch,
             ],
             watches=[watching.follow_provider],
             builds=[Building(store, AbsentBuilder()).build_image],

@@ -9,6 +9,7 @@ from urllib.parse import SplitResult, urlsplit
 
 import docker
 import docker.tls
+from docker.transport.unixconn import UnixHTTPAdapter
 from requests.adapters import HTTPAdapter
 from urllib3.connection import HTTPConnection
 
@@ -21,6 +22,8 @@ OLDEST_API = "1.41"
 _TLS_PORT = 2376
 _CONNECT_S = 10
 _TIMEOUT_S = 60
+_KEPT = 64
+"""Connections: as many as a provider has threads, and some streams."""
 
 _ALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 4, "TCP_USER_TIMEOUT": 30_000}
 ALERT = [
@@ -92,8 +95,7 @@ class Connection:
         client = docker.APIClient(base_url=url, version=version, timeout=timeout_s, tls=self._tls_config())
         # Proxies and CA bundles of this process's environment are not for the engine.
         client.trust_env = False
-        if url.startswith("tcp:"):
-            client.mount(client.base_url, _Alert())
+        client.mount(client.base_url, _Alert() if url.startswith("tcp:") else _Kept(urlsplit(url).path, timeout_s))
         return client
 
     def _tls_config(self) -> docker.tls.TLSConfig | bool:
@@ -108,6 +110,16 @@ class _Alert(HTTPAdapter):
 
     def init_poolmanager(self, *args: Any, **more: Any) -> None:
         super().init_poolmanager(*args, **more, socket_options=[*HTTPConnection.default_socket_options, *ALERT])
+
+
+class _Kept(UnixHTTPAdapter):
+    """The SDK has a pool of connections for each URL, and so opens one for nearly every call: over SSH, a channel."""
+
+    def __init__(self, path: str, timeout_s: int) -> None:
+        super().__init__(path, timeout_s, max_pool_size=_KEPT)
+
+    def get_connection(self, url: str | bytes, proxies: Any = None) -> Any:
+        return super().get_connection("", proxies)
 
 
 def _is_address(parts: SplitResult) -> bool:
