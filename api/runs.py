@@ -27,6 +27,8 @@ from iarnet.store.base import Store
 QUERY_TIMEOUT, GLANCE = timedelta(seconds=5), timedelta(seconds=1)
 # A question that meets a run's end makes a worker go through the whole run once more, only to answer it.
 SOON_S, LATER_S = 0.3, 1.0
+# For each component, by which an answer costs more.
+_EACH_S = 0.02
 KINDS = ("import", "analyze", "plan", "change", "watch", "select")
 ENDED = {
     WorkflowExecutionStatus.COMPLETED,
@@ -89,7 +91,7 @@ class Runs:
                 pause = min(LATER_S, pause * 1.5)
                 if now and now != last:
                     yield now
-                    last, pause = now, SOON_S
+                    last, pause = now, min(LATER_S, max(SOON_S, _EACH_S * len(now.components)))
             yield await ended
         finally:
             ended.cancel()

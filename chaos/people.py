@@ -10,6 +10,7 @@ from typing import Any
 
 import httpx
 
+from iarnet.planning.batches import MANY
 from tests.e2e.harness import NodeProcess
 
 COMPONENTS = ("front", "back")
@@ -21,7 +22,8 @@ _LOOK_S = 0.4
 _RUNS = ("change", "change", "scale", "scale", "stop", "delete")
 _STOPPED = ("start", "start", "delete")
 _NEVER_RAN = ("change", "delete")
-_MOST = 3
+# The last are so many that they come and go as a batch.
+_REPLICAS = (1, 1, 2, 2, 3, 3, MANY + 3)
 # Of so many changes one is cancelled, so soon: also when it is nearly done, or is being undone already.
 _CANCELLED = 5
 _MIND_CHANGES_S = 4.0
@@ -108,7 +110,7 @@ class Person(threading.Thread):
             settings = {f"{component}.env.WORD": wanted.word for component in COMPONENTS}
             self._change("deploy", "POST", f"{path}/deploy", wanted, {"settings": settings, "fetch": fetch})
         elif verb == "scale":
-            component, number = self._random.choice(COMPONENTS), self._random.randint(1, _MOST)
+            component, number = self._random.choice(COMPONENTS), self._random.choice(_REPLICAS)
             wanted.replicas[component] = number
             self._change("scale", "POST", f"{path}/scale", wanted, {"replicas": {component: number}})
         elif verb == "delete":

@@ -14,7 +14,7 @@ from activities.options import BUILD, DEPLOY, REMOVE, Options, undoing
 from iarnet.errors import error_from
 from iarnet.models.change import ComponentPhase
 from iarnet.models.plan import Operation, Plan
-from iarnet.models.work import Effect, Step
+from iarnet.models.work import Effect, Step, StepState
 from workflows.batch import attempt
 from workflows.reaching import on_node
 
@@ -52,8 +52,7 @@ class Execution:
         self._operations = {op.id: op for op in plan.operations}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._batches: dict[str, asyncio.Task[None]] = {}
-        self._over: set[str] = set()
-        self._done: set[str] = set()
+        self._states: dict[str, StepState] = {}
         self._failure: BaseException | None = None
         self.begun: set[str] = set()
         self.failed: list[Operation] = []
@@ -76,7 +75,7 @@ class Execution:
     @property
     def missing(self) -> list[Operation]:
         """What has not ended well."""
-        return [op for op in self.plan.operations if op.id not in self._done]
+        return [op for op in self.plan.operations if self._states.get(op.id) != "done"]
 
     async def _batch(self, ids: Sequence[str]) -> None:
         operations = [self._operations[id] for id in ids]
@@ -86,7 +85,7 @@ class Execution:
 
     def _hear(self, step: Step) -> None:
         operation = self._operations[step.operation]
-        if operation.id in self._over:
+        if self._states.get(operation.id) in ("done", "failed"):
             return
         if step.state == "begun":
             self._begin(operation)
@@ -94,10 +93,11 @@ class Execution:
             self._end(operation, error_from(step.failure.model_dump()) if step.failure else None)
 
     async def _alone(self, operation: Operation) -> None:
-        """Unless its batch has brought it to an end."""
+        """Unless its batch has brought it to an end. What that has begun is finished, whatever else has failed."""
         if batch := self._batches.get(operation.id):
             await workflow.wait([batch])
-        if operation.id in self._over or not await self._may_begin(operation.after):
+        state = self._states.get(operation.id)
+        if not (state == "begun" if state else await self._may_begin(operation.after)):
             return
         self._begin(operation)
         try:
@@ -113,16 +113,17 @@ class Execution:
         # would be asked after each event.
         if before := [self._tasks[id] for id in dict.fromkeys(after) if id in self._tasks]:
             await workflow.wait(before)
-        return (self._failure is None or self._undoing) and self._done.issuperset(after)
+        stopped = self._failure is not None and not self._undoing
+        return not stopped and all(self._states.get(id) == "done" for id in after)
 
     def _begin(self, operation: Operation) -> None:
         self.begun.add(operation.id)
+        self._states[operation.id] = "begun"
         self._on_phase(operation, _BEGUN[operation.kind])
 
     def _end(self, operation: Operation, error: BaseException | None = None) -> None:
-        self._over.add(operation.id)
+        self._states[operation.id] = "done" if error is None else "failed"
         if error is None:
-            self._done.add(operation.id)
             self._on_phase(operation, _ended(operation))
             return
         self._failure = self._failure or error

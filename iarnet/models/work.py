@@ -47,11 +47,14 @@ class EffectBatch(Value):
     undoing: bool = False
 
 
+StepState = Literal["begun", "done", "failed"]
+
+
 class Step(Value):
     """What has become of an operation in a batch. `failed` is final, and has a `failure`."""
 
     operation: str
-    state: Literal["begun", "done", "failed"]
+    state: StepState
     failure: Failure | None = None
 
 

@@ -13,7 +13,8 @@ import iarnet.store.migrating  # noqa: F401
 import tests.e2e.forked  # noqa: F401
 import workers.envoy
 import workers.node  # noqa: F401
+from iarnet import garbage
 
 # A search for garbage touches all that it looks at, and what is touched is copied for the new process.
 gc.collect()
-gc.freeze()
+garbage.settle()

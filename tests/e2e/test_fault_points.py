@@ -17,6 +17,7 @@ import psutil
 import pytest
 
 from iarnet.faults import POINTS
+from iarnet.planning.batches import MANY
 from tests.contract.docker_engine import IMAGE, swept
 from tests.e2e.busybox import described, worker
 from tests.e2e.engine import at, left
@@ -71,10 +72,10 @@ class Life:
             assert answer.is_success or answer.status_code == 409, answer.text
             return
 
-    def change(self, verb: str, cause: str = "") -> None:
+    def change(self, verb: str, body: Any = None) -> None:
         method, path = ("DELETE", "?keep_data=false") if verb == "delete" else ("POST", f"/{verb}")
-        self.ask(method, f"/api/v1/apps/{APP}{path}")
-        self.causes.append(cause or verb)
+        self.ask(method, f"/api/v1/apps/{APP}{path}", body)
+        self.causes.append(verb)
 
     def revive(self) -> None:
         """It may die again before it is up."""
@@ -222,7 +223,7 @@ def no_run_failed(life: Life) -> None:
     until(lambda: json.loads(life.node.temporal("workflow", "list", "--query", query, "-o", "json").out) == [], query)
 
 
-def serves(word: str) -> Callable[[Life], None]:
+def serves(word: str, webs: int = 1) -> Callable[[Life], None]:
     def check(life: Life) -> None:
         runs_one_of_each(life)
         no_run_failed(life)
@@ -230,7 +231,7 @@ def serves(word: str) -> Callable[[Life], None]:
         found = life.engine.containers(all=True, filters={"label": f"iarnet.app={APP}"})
         assert Counter((c["Labels"]["iarnet.component"], c["State"]) for c in found) == {
             ("db", "running"): 1,
-            ("web", "running"): 1,
+            ("web", "running"): webs,
         }
         assert unaccounted(life.node, APP) == [DATA]
         assert httpx.get(life.node.address(APP)).text == f"{word}\n"
@@ -298,6 +299,12 @@ ACTS = (
     Act(hurt, is_mended, serves("two"), ("instance.suspended", "instance.restarted", "mend_instance.done")),
     Act(robbed, has_ended, serves("two"), ("start_change.done",)),
     Act(named, is_named, serves("two"), ("key.stored", "certificate.recorded")),
+    Act(
+        begin=lambda life: life.change("scale", {"replicas": {"web": MANY + 1}}),
+        ends=has_ended,
+        check=serves("two", MANY + 1),
+        points=("carry_out_batch.done",),
+    ),
     Act(
         begin=lambda life: life.change("stop"),
         ends=has_ended,

@@ -16,6 +16,7 @@ import docker
 from temporalio.client import Client, WorkflowFailureError
 
 from activities.options import QUEUE
+from iarnet.planning.batches import MANY
 from tests.contract.docker_engine import engine_url
 from tests.e2e.harness import NodeProcess, node, until
 from tests.e2e.repository import Repository, repository
@@ -144,6 +145,16 @@ async def record(recorder: Recorder) -> None:
     nowhere = {"provider_id": "nowhere", "home": recorder.running.name}
     await run("ProviderWatch-failed", "ProviderWatch", "provider.nowhere", nowhere)
     await reconcile(recorder)
+    await batches(recorder)
+
+
+async def batches(recorder: Recorder) -> None:
+    many = {"app": "grove", "git": {"url": recorder.source.url}, "settings": {"web.replicas": str(MANY)}}
+    recorder.commit(GOOD)
+    await recorder.run("DeployApp-batch", "DeployApp", "change.grove", many)
+    recorder.commit(BROKEN)
+    await recorder.run("DeployApp-batch-rolled-back", "DeployApp", "change.grove", many)
+    await recorder.run("DeleteApp-batch", "DeleteApp", "change.grove", {"app": "grove", "keep_data": False})
 
 
 async def reconcile(recorder: Recorder) -> None:

@@ -65,10 +65,11 @@ class Directs:
 class World:
     """`broken` are instances that the provider refuses to start; `away` says how often it can't be reached when one
     is to be removed; `moment` happens before each step; `lonely` are those that were stopped as the last of their
-    component."""
+    component. `webs`: the replicas of `web`."""
 
-    def __init__(self, client: Client, store: SqlStore, directory: Path) -> None:
+    def __init__(self, client: Client, store: SqlStore, directory: Path, webs: int = 2) -> None:
         self.store = store
+        self._webs = webs
         self.broken: set[str] = set()
         self.away: Counter[str] = Counter()
         self.moment: Moment = nothing
@@ -78,15 +79,15 @@ class World:
         )
         self._client = client
         self._directory = directory
-        self._secrets = SealedSecrets(MemoryRows(), b"k" * 32)
-        self.providers = ProviderRegistry(node=NODE, owner=NODE, secrets=self._secrets)
+        self.secrets = SealedSecrets(MemoryRows(), b"k" * 32)
+        self.providers = ProviderRegistry(node=NODE, owner=NODE, secrets=self.secrets)
         self.providers.add(self.provider)
         self._monitors = NodeMonitors(_unwatched)
 
     @asynccontextmanager
     async def working(self) -> AsyncIterator[None]:
         """With workers; whatever is under way when the block ends is cut short."""
-        async with serving(workers(self._client, NODE, self._activities(), self._secrets)):
+        async with serving(workers(self._client, NODE, self._activities(), self.secrets)):
             yield
 
     async def known(self, app: str, revision: int) -> None:
@@ -94,7 +95,7 @@ class World:
         if revision == 1:
             await self.store.apps.create(app, GitSource(url="https://example.org/shop.git"))
             await self.see("active")
-        components = tuple(_component(name, revision) for name in NAMES)
+        components = tuple(_component(name, revision, self._webs) for name in NAMES)
         await self.store.facts.save_revision(
             Revision(
                 app=app,
@@ -119,7 +120,7 @@ class World:
 
     async def deploy(self, app: str, revision: int, **more: Any) -> WorkflowHandle[Any, Any]:
         await self.known(app, revision)
-        request = ChangeRequest(app=app, revision=revision, on_failure="rollback", **more)
+        request = ChangeRequest.model_validate({"app": app, "revision": revision, "on_failure": "rollback", **more})
         return await self._client.start_workflow("DeployApp", request, id=f"change.{app}", task_queue=QUEUE)
 
     async def end_watches(self, *apps: str) -> None:
@@ -163,13 +164,13 @@ class World:
             raise ProviderUnavailable("The engine is away", hint="wait")
 
     def watching(self) -> Watching:
-        return Watching(self.store, self.providers, self._monitors, Directs(), self._client, self._secrets, clock)
+        return Watching(self.store, self.providers, self._monitors, Directs(), self._client, self.secrets, clock)
 
     def _activities(self) -> Activities:
         """As a node that was just started makes them."""
         store, providers = self.store, self.providers
         sources = GitSources(self._directory / "objects")
-        revising = Revising(store, sources, self._secrets, lambda *_: "", apply_corrections, clock)
+        revising = Revising(store, sources, self.secrets, lambda *_: "", apply_corrections, clock)
         ports = HostPorts(store.ledger, range(20_000, 20_010))
         planning = Planning(store, providers, ports, revising, NODE, NODE, clock)
         watching, monitors = self.watching(), self._monitors
@@ -190,7 +191,7 @@ class World:
                 deploying.await_instance,
                 deploying.remove_instance,
                 deploying.release_provider,
-                Batching(deploying, self._secrets).carry_out_batch,
+                Batching(deploying, self.secrets).carry_out_batch,
             ],
             watches=[watching.follow_provider],
             builds=[Building(store, AbsentBuilder()).build_image],
@@ -214,11 +215,13 @@ def instance(app: str, component: str, revision: int, replica: int = 0) -> str:
     return f"iarnet-{app}-{component}-r{revision}-{replica}"
 
 
-def all_of(app: str, revision: int) -> set[str]:
-    return {instance(app, name, revision) for name in NAMES} | {instance(app, "web", revision, 1)}
+def all_of(app: str, revision: int, webs: int = 2) -> set[str]:
+    return {instance(app, name, revision) for name in NAMES} | {
+        instance(app, "web", revision, n) for n in range(webs)
+    }
 
 
-def _component(name: str, revision: int) -> Component:
+def _component(name: str, revision: int, webs: int) -> Component:
     return Component(
         name=name,
         kind="job" if name == "migrate" else "worker",
@@ -226,7 +229,7 @@ def _component(name: str, revision: int) -> Component:
         ports=(Port(port=80),),
         health=HealthCheck(type="tcp"),
         volumes=(Volume(name="data", path="/data"),) if name == "db" else (),
-        replicas=2 if name == "web" else 1,
+        replicas=webs if name == "web" else 1,
     )
 
 
