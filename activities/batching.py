@@ -21,6 +21,7 @@ class Batching:
     def __init__(self, deploying: Deploying, secrets: Secrets) -> None:
         self._secrets = secrets
         self._effects: dict[str, Callable[[Effect], Awaitable[object]]] = {
+            "pull": deploying.pull_image,
             "deploy": deploying.deploy_instance,
             "ready": deploying.await_instance,
             "remove": deploying.remove_instance,

@@ -53,6 +53,17 @@ class Deploying:
                     await gateway.admit(instance)
 
     @activity.defn
+    async def pull_image(self, effect: Effect) -> None:
+        """From a registry, or from where it was built; nothing where it is there."""
+        operation = effect.operation
+        async with heartbeating():
+            try:
+                await self._providers.get(operation.provider_id).ensure_image(operation.image, self._images)
+            except IarnetError as error:
+                error.component = error.component or operation.component
+                raise
+
+    @activity.defn
     async def deploy_instance(self, effect: Effect) -> Instance:
         """Create or adopt the instance, and wait until it is what the operation asks for."""
         spec = effect.operation.spec

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 
 from temporalio import activity
 
@@ -10,8 +11,8 @@ _FIRST_S = 0.5
 _SHORTEST_S, _LONGEST_S = 1.0, 2.0
 _A_SECOND = 8
 
-_beating: set[bytes] = set()
-"""The tokens of their tasks."""
+_beating: set[asyncio.Task[None]] = set()
+_within = ContextVar("within", default=False)
 
 
 @asynccontextmanager
@@ -21,16 +22,17 @@ async def heartbeating() -> AsyncIterator[None]:
     The first one comes after a pause: what is done by then needs none, and none could have told it anything. A local
     activity has none: it is part of its run's task. A block within another adds none.
     """
-    info = activity.info()
-    if info.is_local or info.task_token in _beating:
+    if activity.info().is_local or _within.get():
         yield
         return
     task = asyncio.create_task(_beat())
-    _beating.add(info.task_token)
+    _beating.add(task)
+    outside = _within.set(True)
     try:
         yield
     finally:
-        _beating.remove(info.task_token)
+        _within.reset(outside)
+        _beating.remove(task)
         task.cancel()
 
 

@@ -32,6 +32,7 @@ from iarnet.planning.diff import Wanted, World, diff
 from iarnet.planning.graph import closure, groups
 from iarnet.planning.lasting import lasting, stranded
 from iarnet.planning.notes import handed_over, left_behind, observed, postponed, powerful, stop_first
+from iarnet.planning.pulls import with_pulls
 from iarnet.planning.room import with_room
 from iarnet.planning.serving import Serving, with_serving
 from iarnet.providers.base import Providers
@@ -161,6 +162,8 @@ class Planning:
                 renewed=await self._renewed(revision, serving, scene),
             )
         )
+        builders = {id for id, state in scene.states.items() if state.info.origin == "internal"}
+        operations = with_pulls(operations, scene.actual, builders)
         operations = with_serving(operations, scene.complete(serving, kept, scope), scene.actual)
         operations = with_room(operations, kept)
         if not prepare.dry_run:

@@ -22,7 +22,7 @@ from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
-CHANGING = {"waiting", "building", "starting", "removing"}
+CHANGING = {"waiting", "building", "pulling", "starting", "removing"}
 
 
 class ComponentView(Value):

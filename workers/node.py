@@ -364,6 +364,7 @@ def _activities(settings: Settings, adapters: Adapters, watching: Watching, clie
             analyzing.analyze_source,
             planning.select_providers,
             deploying.serve_app,
+            deploying.pull_image,
             deploying.deploy_instance,
             deploying.await_instance,
             deploying.remove_instance,

@@ -32,7 +32,9 @@ async def attempt(effects: Sequence[Effect], hear: Callable[[Step], None], *, un
 
 
 def _summary(effects: Sequence[Effect]) -> str:
-    operations = [effect.operation for effect in effects]
+    operations = [effect.operation for effect in effects if effect.operation.instance]
+    if not operations:
+        return f"pull {len(effects)} images"
     verb = "remove" if operations[0].kind == "remove" else "deploy"
     first, *others = dict.fromkeys(operation.component for operation in operations)
     of = f"{first} and {len(others)} more" if others else first

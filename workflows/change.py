@@ -4,6 +4,7 @@
 """
 
 import asyncio
+from collections.abc import Sequence
 from datetime import datetime
 
 from temporalio import workflow
@@ -220,25 +221,28 @@ class Change:
 
     async def _clear_failed(self, deployment: Deployment) -> None:
         """What failed is not left running half-way; its last lines are kept with the failure."""
+        failed = self._execution.failed if self._execution else ()
         removals = tuple(
             operation.model_copy(update={"kind": "remove", "after": (), "reason": "did not come up"})
-            for operation in (self._execution.failed if self._execution else ())
+            for operation in failed
             if operation.kind in ("deploy", "ready")
         )
-        operations = (*removals, *self._releases(deployment, removals))
+        operations = (*removals, *self._releases(deployment, failed, removals))
         plan = Plan(app=deployment.app, revision=0, cause="rollback", operations=operations)
         await Execution(plan, deployment.id, deployment.epoch, lambda *_: None).run()
 
-    def _releases(self, deployment: Deployment, removals: tuple[Operation, ...]) -> tuple[Operation, ...]:
+    def _releases(
+        self, deployment: Deployment, failed: Sequence[Operation], removals: Sequence[Operation]
+    ) -> tuple[Operation, ...]:
         """Nor is a network left in which nothing runs."""
         runs = any(row.phase in ("healthy", "completed", "kept") for row in self.story.progress.components)
         if runs or deployment.previous_revision:
             return ()
-        places = {operation.provider_id: operation for operation in removals}
+        places = {op.provider_id: op.queue for op in failed if op.kind in ("pull", "deploy", "ready")}
         after = tuple(operation.id for operation in removals)
         return tuple(
-            Operation(id=f"release.{id}", kind="release", provider_id=id, queue=removal.queue, after=after)
-            for id, removal in places.items()
+            Operation(id=f"release.{id}", kind="release", provider_id=id, queue=queue, after=after)
+            for id, queue in places.items()
         )
 
     async def _finish(

@@ -24,6 +24,7 @@ OnPhase = Callable[[Operation, ComponentPhase], None]
 _BATCHES = "many operations are one activity"
 _BEGUN: dict[str, ComponentPhase] = {
     "build": "building",
+    "pull": "pulling",
     "serve": "starting",
     "deploy": "starting",
     "ready": "starting",
@@ -145,6 +146,7 @@ class Execution:
 
 _METHODS: dict[str, tuple[Any, Options]] = {
     "build": (Building.build_image, BUILD),
+    "pull": (Deploying.pull_image, DEPLOY),
     "serve": (Deploying.serve_app, REMOVE),
     "deploy": (Deploying.deploy_instance, DEPLOY),
     "ready": (Deploying.await_instance, DEPLOY),
@@ -156,7 +158,7 @@ _METHODS: dict[str, tuple[Any, Options]] = {
 def _ended(operation: Operation) -> ComponentPhase:
     if operation.kind in ("remove", "release"):
         return "removed"
-    if operation.kind == "build":
+    if operation.kind in ("build", "pull"):
         return "waiting"
     return "completed" if operation.until == "completed" else "healthy"
 

@@ -169,7 +169,7 @@ def plan(
             o["kind"],
             o["component"],
             o["provider_id"],
-            o["instance"] or (o["build"] or {}).get("image", ""),
+            o["instance"] or (o["build"] or o).get("image", ""),
             o["reason"],
         )
         for o in found["operations"]

@@ -27,7 +27,7 @@ STYLES = {
         "warn",
         "waiting",
     ),
-    "cyan": ("building", "starting", "deploying", "changing"),
+    "cyan": ("building", "pulling", "starting", "deploying", "changing"),
 }
 
 

@@ -79,6 +79,7 @@ class ChangeRequest(Request):
 ComponentPhase = Literal[
     "waiting",
     "building",
+    "pulling",
     "starting",
     "healthy",
     "completed",

@@ -12,14 +12,14 @@ from iarnet.models.traffic import ServedPort
 Cause = Literal[
     "deploy", "heal", "scale", "migrate", "rollback", "retry", "fork", "recover", "stop", "start", "delete"
 ]
-OperationKind = Literal["build", "serve", "deploy", "ready", "commit", "remove", "release"]
+OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
 
 
 class Operation(Value):
     """One effect. It runs when every operation in `after` has ended well.
 
-    `build` makes an image; `serve` has the gateway listen for `serves` and lead to the instances `admits`, on a
-    network with `room` for the instances of the app; `deploy`
+    `build` makes an image; `pull` brings `image` to a provider that lacks it; `serve` has the gateway listen for
+    `serves` and lead to the instances `admits`, on a network with `room` for the instances of the app; `deploy`
     creates or adopts an instance and waits until it is `until`; `ready` waits for one that is deployed already;
     `commit` does nothing itself: all that comes stands before it, and what goes because of that behind it;
     `remove` ends an instance, and with `hold` what it is asked meanwhile waits for its successor; `release` removes
@@ -34,6 +34,7 @@ class Operation(Value):
     instance: str = ""
     spec: InstanceSpec | None = None
     build: BuildRequest | None = None
+    image: str = ""
     until: Condition = "healthy"
     serves: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()

@@ -10,7 +10,7 @@ MANY = 12
 """Fewer are an activity each, and so a line each in the timeline of Temporal's web UI."""
 
 # Never both in one: of a batch that is cut short all is done again, and a removal would meet its successor.
-_DIRECTION = {"deploy": "comes", "ready": "comes", "remove": "goes"}
+_DIRECTION = {"pull": "comes", "deploy": "comes", "ready": "comes", "remove": "goes"}
 
 Reach = Mapping[str, frozenset[str]]
 

@@ -187,6 +187,7 @@ class World:
                 watching.change_is_open,
             ],
             here=[
+                deploying.pull_image,
                 deploying.deploy_instance,
                 deploying.await_instance,
                 deploying.remove_instance,
@@ -225,7 +226,7 @@ def _component(name: str, revision: int, webs: int) -> Component:
     return Component(
         name=name,
         kind="job" if name == "migrate" else "worker",
-        image=f"{name}:{revision}",
+        image=f"{'shop' if name in ('api', 'web') else name}:{revision}",
         ports=(Port(port=80),),
         health=HealthCheck(type="tcp"),
         volumes=(Volume(name="data", path="/data"),) if name == "db" else (),
