@@ -23,26 +23,31 @@ from tests.e2e.busybox import SERVE, application, component
 from tests.e2e.topology import topology
 from workers.temporal_server import find
 
-APPS, COMPONENTS = 20, 20
+APPS = 20
+SIZES = (20, 100)
 UNTUNED = 200
 _AT_ONCE = 10
 
 
 async def operations(program: LoadProgram, folder: Path, options: Options) -> list[Figure]:
-    apps, components = options.of(APPS), options.of(COMPONENTS)
-    done, seconds, shares = await asyncio.to_thread(_operations, folder, apps, components)
-    untuned = await _untuned(options.of(UNTUNED))
-    rate = done / seconds
-    return [
-        Figure(
-            f"component operations a second, two workers, {apps} applications of {components} components deployed"
-            f" and stopped, {_AT_ONCE} at once",
-            f"{rate:.0f}/s; of the machine's {psutil.cpu_count()} cores {shares}",
-            "≥ 300/s",
-            f"workflows of one activity a second, Temporal as it comes: {untuned:.0f}/s",
-            met=rate >= 300,
+    """A change has a price of its own, so it depends on how many components share that."""
+    apps, untuned = options.of(APPS), await _untuned(options.of(UNTUNED))
+    figures = []
+    for size in SIZES:
+        components = options.of(size)
+        (folder / str(size)).mkdir()
+        first, rate, shares = await asyncio.to_thread(_operations, folder / str(size), apps, components)
+        figures.append(
+            Figure(
+                f"component operations a second, two workers, {apps} applications of {components} components deployed"
+                f" and stopped, {_AT_ONCE} at once",
+                f"{rate:.0f}/s, the first time {first:.0f}/s; of the machine's {psutil.cpu_count()} cores {shares}",
+                "≥ 300/s",
+                f"workflows of one activity a second, Temporal as it comes: {untuned:.0f}/s",
+                met=rate >= 300,
+            )
         )
-    ]
+    return figures
 
 
 def worker() -> None:
@@ -54,8 +59,8 @@ def own(settings: Settings) -> MemoryProvider:
     return MemoryProvider(f"memory-{settings.node_name}", home=settings.node_name)
 
 
-def _operations(folder: Path, apps: int, components: int) -> tuple[int, float, str]:
-    """How many there were, in how many seconds, and who used the machine meanwhile."""
+def _operations(folder: Path, apps: int, components: int) -> tuple[float, float, str]:
+    """How many a second in processes that have just started, how many then, and who used the machine then."""
     described = [component(f"c{n}", SERVE, kind="web", ports="[8080]", publish="false") for n in range(components)]
     url = application(folder / "repository", *described).url
     with _shared(folder) as (workers, api):
@@ -70,11 +75,14 @@ def _operations(folder: Path, apps: int, components: int) -> tuple[int, float, s
 
         with ThreadPoolExecutor(_AT_ONCE) as pool:
             list(pool.map(lambda n: finished("/api/v1/apps", {"url": url, "name": f"app{n}"}), range(apps)))
-            before, began = _used((*workers, api)), time.monotonic()
-            list(pool.map(changed, range(apps)))
-            seconds = time.monotonic() - began
+            rates = []
+            for _ in range(2):
+                before, began = _used((*workers, api)), time.monotonic()
+                list(pool.map(changed, range(apps)))
+                seconds = time.monotonic() - began
+                rates.append(2 * apps * components / seconds)
         shares = {name: (used - before[name]) / seconds for name, used in _used((*workers, api)).items()}
-    return 2 * apps * components, seconds, ", ".join(f"{name} {share:.2f}" for name, share in shares.items())
+    return rates[0], rates[1], ", ".join(f"{name} {share:.2f}" for name, share in shares.items())
 
 
 @contextmanager

@@ -45,7 +45,7 @@ class Execution(Protocol):
         ...
 
     async def end_input(self) -> None:
-        """It has all that there is to read. Raises `ProviderRefused` where it can't be told."""
+        """It has all that there is to read."""
         ...
 
     async def resize(self, columns: int, rows: int) -> None:

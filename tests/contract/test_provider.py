@@ -25,7 +25,7 @@ from iarnet.models.instance import Executed, InstanceSpec, Listener, LogLine, Lo
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import Belonging
 from iarnet.models.resources import Resources
-from iarnet.providers.base import Provider
+from iarnet.providers.base import Execution, Provider
 from iarnet.providers.ended import ended
 from tests.contract.docker_engine import engine_url
 from tests.contract.provider_worlds import (
@@ -462,6 +462,7 @@ async def test_a_command_runs_beside_the_program(world: World) -> None:
         await world.provider.execute("iarnet-absent-web-r1-0", ("echo", "a"))
 
 
+@pytest.mark.elsewhere
 async def test_a_command_reads_what_it_is_given(world: World) -> None:
     made = await world.provider.deploy(spec_of(world))
     running = await world.provider.execute(made.name, ("cat",), reads=True)
@@ -469,6 +470,27 @@ async def test_a_command_reads_what_it_is_given(world: World) -> None:
     assert await running.read() == ("stdout", b"\x00 some")
     await running.end_input()
     assert await ended(running) == Executed(exit_code=0)
+
+
+@pytest.mark.elsewhere
+async def test_all_that_a_command_is_given_arrives_before_its_input_ends(world: World) -> None:
+    made, lines = await world.provider.deploy(spec_of(world)), b"a line of a dump\n" * 200_000
+    running = await world.provider.execute(made.name, ("cat",), reads=True)
+
+    async def give() -> None:
+        await running.write(lines)
+        await running.end_input()
+
+    async def take() -> bytes:
+        return b"".join([data async for data in _printed(running)])
+
+    assert (await asyncio.gather(give(), take()))[1] == lines
+    running.close()
+
+
+async def _printed(running: Execution) -> AsyncIterator[bytes]:
+    while data := (await running.read())[1]:
+        yield data
 
 
 async def test_logs_keep_order_stream_and_time(world: World) -> None:

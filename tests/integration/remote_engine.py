@@ -17,6 +17,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from tests.integration.sshd import Sshd, make_key
 
+_READ = 1 << 16
+
 
 class Authority:
     """A certificate authority for one test."""
@@ -92,7 +94,7 @@ class Relay:
 
     async def up(self) -> None:
         self.sent = 0
-        self._server = await asyncio.start_server(self._pass_on, "127.0.0.1", self.port, ssl=self._context)
+        self._server = await asyncio.start_server(self._pass_on, "127.0.0.1", self.port)
         self.port = self._server.sockets[0].getsockname()[1]
 
     async def cut(self) -> None:
@@ -105,7 +107,10 @@ class Relay:
     async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         there, back = await self._dial()
         self._open |= {writer, back}
-        await asyncio.gather(_copy(reader, back, self._count), _copy(there, writer))
+        client = _Secured(reader, writer, self._context) if self._context else _End(reader, writer)
+        engine = _End(there, back)
+        await asyncio.gather(_copy(client, engine, back.write_eof, self._count), _copy(engine, client, client.close))
+        back.close()
         self._open -= {writer, back}
 
     async def _count(self, size: int) -> None:
@@ -120,20 +125,74 @@ class Relay:
         return await asyncio.open_connection(host, int(port))
 
 
+class _End:
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        self._reader = reader
+        self._writer = writer
+
+    async def read(self) -> bytes:
+        return await self._reader.read(_READ)
+
+    async def write(self, data: bytes) -> None:
+        self._writer.write(data)
+        await self._writer.drain()
+
+    def close(self) -> None:
+        self._writer.close()
+
+
+class _Secured(_End):
+    """As an engine does, and asyncio does not, it goes on writing to a client that has said all."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, context: ssl.SSLContext) -> None:
+        super().__init__(reader, writer)
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self._greeted = asyncio.Event()
+
+    async def read(self) -> bytes:
+        try:
+            while (data := self._received()) is None:
+                if not (more := await super().read()):
+                    return b""
+                self._incoming.write(more)
+            return data
+        finally:
+            self._greeted.set()
+
+    def _received(self) -> bytes | None:
+        try:
+            return self._tls.read(_READ)
+        except ssl.SSLWantReadError:
+            return None
+        finally:
+            self._writer.write(self._outgoing.read())
+
+    async def write(self, data: bytes) -> None:
+        await self._greeted.wait()  # a server of gRPC speaks first
+        self._tls.write(data)
+        await super().write(self._outgoing.read())
+
+    def close(self) -> None:
+        with suppress(ssl.SSLError):
+            self._tls.unwrap()
+        self._writer.write(self._outgoing.read())
+        super().close()
+
+
 async def _nothing(size: int) -> None:
     return
 
 
 async def _copy(
-    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, seen: Callable[[int], Awaitable[None]] = _nothing
+    source: _End, sink: _End, end: Callable[[], None], seen: Callable[[int], Awaitable[None]] = _nothing
 ) -> None:
-    with suppress(OSError, ssl.SSLError):
-        while data := await reader.read(1 << 16):
+    with suppress(OSError):
+        while data := await source.read():
             await seen(len(data))
-            writer.write(data)
-            await writer.drain()
-    with suppress(OSError, ssl.SSLError, RuntimeError):
-        writer.close()
+            await sink.write(data)
+    with suppress(OSError, RuntimeError):
+        end()
 
 
 @asynccontextmanager

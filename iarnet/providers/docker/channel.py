@@ -19,16 +19,29 @@ _HEADER = struct.Struct(">B3xL")
 OUTPUT = 1
 _READ = 1 << 16
 _OPEN_S = 10.0
+_SENT_S = 0.01
 _KEPT = 500
 
 
 class Channel:
-    """It is open until either side ends it; the program sees the end of its input then."""
+    """It is open until either side ends it; the program sees the end of its input then.
 
-    def __init__(self, id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, plain: bool) -> None:
+    `wire`: the transport of `writer`, or with TLS the one beneath it.
+    """
+
+    def __init__(
+        self,
+        id: str,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        wire: asyncio.WriteTransport,
+        *,
+        plain: bool,
+    ) -> None:
         self.id = id
         """By which the engine knows the program."""
         self._reader = reader
+        self._wire = wire
         self._plain = plain
         self.writer = writer
         self._source, self._left = 0, 0
@@ -60,8 +73,25 @@ class Channel:
         self.writer.write(data)
         await self.writer.drain()
 
+    async def end_input(self) -> None:
+        """Its output goes on. Python's TLS would end both ways, so the connection beneath it is half closed, which
+        an engine takes for the same."""
+        if self.writer.transport is not self._wire:
+            if not await self._sent():
+                return
+            self._wire.get_protocol().pause_writing()  # TLS would take its leave there, fail, and drop what is unread
+        self._wire.write_eof()
+
     def close(self) -> None:
         self.writer.close()
+
+    async def _sent(self) -> bool:
+        """Once all that was written is; False when the connection ends before."""
+        while not self._wire.is_closing():
+            if not (self.writer.transport.get_write_buffer_size() or self._wire.get_write_buffer_size()):
+                return True
+            await asyncio.sleep(_SENT_S)
+        return False
 
 
 async def run(
@@ -73,24 +103,30 @@ async def run(
     try:
         async with asyncio.timeout(_OPEN_S):
             reader, writer = await _connected(engine.connection)
+            wire = writer.transport
             try:
+                await _secured(writer, engine.connection)
                 await _upgraded(reader, writer, f"/v{version}/exec/{made['Id']}/start", terminal=terminal)
             except BaseException:
                 writer.close()
                 raise
     except (OSError, asyncio.IncompleteReadError, TimeoutError) as error:
         raise unreachable(str(error) or "no answer", engine.connection.url) from error
-    return Channel(made["Id"], reader, writer, plain=terminal)
+    return Channel(made["Id"], reader, writer, wire, plain=terminal)
 
 
 async def _connected(connection: Connection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     if path := await asyncio.to_thread(connection.socket_path):
         return await asyncio.open_unix_connection(path)
-    tls = await asyncio.to_thread(_context, connection) if connection.tls else None
-    reader, writer = await asyncio.open_connection(connection.host, connection.port, ssl=tls)
+    reader, writer = await asyncio.open_connection(connection.host, connection.port)
     for option in ALERT:
         writer.get_extra_info("socket").setsockopt(*option)
     return reader, writer
+
+
+async def _secured(writer: asyncio.StreamWriter, connection: Connection) -> None:
+    if connection.tls:
+        await writer.start_tls(await asyncio.to_thread(_context, connection), server_hostname=connection.host)
 
 
 def _context(connection: Connection) -> ssl.SSLContext:

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from iarnet.errors import ProviderRefused
 from iarnet.models.instance import Printed
 from iarnet.providers.docker.channel import OUTPUT, Channel, run
 from iarnet.providers.docker.engine import Engine
@@ -33,13 +32,7 @@ class Command:
         await self.channel.write(data)
 
     async def end_input(self) -> None:
-        if not self.channel.writer.can_write_eof():  # as with TLS, which would end both ways
-            raise ProviderRefused(
-                "A command on this engine can't be told where its input ends",
-                where=self.engine.connection.url,
-                hint="reach the engine over SSH, or copy the input there as a file",
-            )
-        self.channel.writer.write_eof()
+        await self.channel.end_input()
 
     async def resize(self, columns: int, rows: int) -> None:
         await self.engine.ask(lambda c: c.exec_resize(self.channel.id, height=rows, width=columns))
