@@ -74,7 +74,7 @@ BUILD = _options(5400, _CRASHES)
 DEPLOY = _options(1800, _CRASHES)
 REMOVE = _options(120, _CRASHES)
 # What it leaves open, for whatever reason, is tried as activities of its own.
-BATCH = _options(3600, 1, absent_s=5)
+BATCH = _options(3600, 1)
 RECONCILE = _options(600, _CRASHES)
 MEND = _options(1800, _CRASHES)
 # An authority may take minutes to decide.

@@ -144,13 +144,13 @@ def test_an_image_that_cant_be_had(running: NodeProcess, repositories: Path) -> 
 
 
 def test_a_database_does_not_stop_for_an_image_that_cant_be_had(running: NodeProcess, repositories: Path) -> None:
-    source = application(repositories / "typo", worker("db", volumes="{data: /data}"))
-    running.ok("deploy", source.url, "--name", "typo")
-    before = running.instances("typo")
+    source = application(repositories / "mistagged", worker("db", volumes="{data: /data}"))
+    running.ok("deploy", source.url, "--name", "mistagged")
+    before = running.instances("mistagged")
     source.replace("iarnet.yaml", IMAGE, "registry.invalid/nobody/nothing:2").commit()
-    error = refused(running, "deploy", "typo", code="ImageUnavailable", status=1)
+    error = refused(running, "deploy", "mistagged", code="ImageUnavailable", status=1)
     assert error["component"] == "db"
-    assert running.instances("typo") == before, "the same container"
+    assert running.instances("mistagged") == before, "the same container"
 
 
 def test_docker_stops_in_the_middle(

@@ -27,7 +27,8 @@ PATIENT = {
 """Activities that nobody has to take up within a time."""
 
 CONDITIONS = {
-    ("workflows/execution.py", "_after"): "the end of operations, each of which has deadlines",
+    ("workflows/execution.py", "_alone"): "for its batch, which has a deadline",
+    ("workflows/execution.py", "_may_begin"): "the end of operations, each of which has deadlines",
     ("workflows/health_watch.py", "_watch"): "something to do: a watch lasts as long as its app",
     ("workflows/health_watch.py", "_finish_up"): "the end of what it has cancelled itself",
     ("workflows/health_watch.py", "_next"): "the end of a change, of which the guard of holds makes sure",
