@@ -8,9 +8,10 @@ from temporalio import activity
 from temporalio.service import RPCError
 
 from activities.deploying import Deploying
-from activities.failures import failure_of, redacted
+from activities.failures import failure_of, redacted, typed
 from activities.heartbeat import heartbeating
 from iarnet.errors import IarnetError
+from iarnet.models.change import Failure
 from iarnet.models.work import BatchNews, Effect, EffectBatch, Step
 from iarnet.secrets.base import Secrets
 
@@ -30,14 +31,17 @@ class Batching:
     @activity.defn
     async def carry_out_batch(self, batch: EffectBatch) -> BatchNews:
         """Each as soon as those that it stands behind are done. Its run hears once a second what has happened, and
-        of the rest by the result."""
+        of the rest by the result. It fails with the first of them that has, so that the timeline shows where."""
         untold: list[Step] = []
-        telling = asyncio.create_task(_tell(batch.signal, untold))
+        telling = asyncio.create_task(_keep_telling(batch.signal, untold))
         try:
             async with heartbeating():
-                await _Pass(batch, self._attempt, untold.append).run()
+                failures = await _Pass(batch, self._attempt, untold.append).run()
         finally:
             telling.cancel()
+        if failures:
+            await _tell(batch.signal, untold)
+            raise typed(failures[0])
         return BatchNews(steps=tuple(untold))
 
     async def _attempt(self, effect: Effect) -> Step | None:
@@ -64,34 +68,41 @@ class _Pass:
         self._batch = batch
         self._attempt = attempt
         self._note = note
-        self._stopped = False
+        self._failures: list[Failure] = []
         self._tasks: dict[str, asyncio.Task[bool]] = {}
 
-    async def run(self) -> None:
+    async def run(self) -> list[Failure]:
         """Cancelled, it waits for what it has cancelled."""
         async with asyncio.TaskGroup() as group:
             self._tasks = {each.operation.id: group.create_task(self._done(each)) for each in self._batch.effects}
+        return self._failures
 
     async def _done(self, effect: Effect) -> bool:
         if before := [self._tasks[id] for id in effect.operation.after if id in self._tasks]:
             await asyncio.wait(before)
-        if self._stopped or not all(each.result() for each in before):
+        stopped = self._failures and not self._batch.undoing
+        if stopped or not all(each.result() for each in before):
             return False
         self._note(Step(operation=effect.operation.id, state="begun"))
         if (end := await self._attempt(effect)) is None:
             return False
         self._note(end)
-        self._stopped |= end.state == "failed" and not self._batch.undoing
+        if end.failure:
+            self._failures.append(end.failure)
         return end.state == "done"
 
 
-async def _tell(signal: str, untold: list[Step]) -> None:
-    """What can't be told now is told with the next: the work does not wait for Temporal."""
-    info = activity.info()
-    run = activity.client().get_workflow_handle(info.workflow_id or "", run_id=info.workflow_run_id)
+async def _keep_telling(signal: str, untold: list[Step]) -> None:
     while True:
         await asyncio.sleep(_TELL_S)
-        if steps := tuple(untold):
-            with suppress(RPCError):
-                await run.signal(signal, BatchNews(steps=steps))
-                del untold[: len(steps)]
+        await _tell(signal, untold)
+
+
+async def _tell(signal: str, untold: list[Step]) -> None:
+    """What can't be told now is told with the next, or left open: the work does not wait for Temporal."""
+    info = activity.info()
+    run = activity.client().get_workflow_handle(info.workflow_id or "", run_id=info.workflow_run_id)
+    if steps := tuple(untold):
+        with suppress(RPCError):
+            await run.signal(signal, BatchNews(steps=steps))
+            del untold[: len(steps)]

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 
@@ -32,7 +33,22 @@ async def world(client: Client, tmp_path: Path) -> AsyncIterator[World]:
 async def summaries(run: Run) -> list[str]:
     """Of its activities, as the web UI shows them."""
     events = [e for e in (await run.fetch_history()).events if e.HasField("activity_task_scheduled_event_attributes")]
-    return [event.user_metadata.summary.data.decode().strip('"') for event in events]
+    return [_summary(event) for event in events]
+
+
+async def red(run: Run) -> list[tuple[str, str]]:
+    """Summary and error of the activities that have failed."""
+    events = (await run.fetch_history()).events
+    failed = [e.activity_task_failed_event_attributes for e in events]
+    return [
+        (_summary(events[each.scheduled_event_id - 1]), each.failure.application_failure_info.type)
+        for each in failed
+        if each.scheduled_event_id
+    ]
+
+
+def _summary(event: HistoryEvent) -> str:
+    return event.user_metadata.summary.data.decode().strip('"')
 
 
 def alone(told: list[str], component: str) -> set[str]:
@@ -85,6 +101,7 @@ async def test_one_that_fails_is_named_and_not_tried_again_and_all_goes_back(wor
         await world.end_watches("back")
     assert isinstance(error, ApplicationError)
     assert (error.type, error.message.startswith("web: "), tries) == ("ProviderRefused", True, {broken: 1})
+    assert await red(run) == [(f"deploy {MANY + 1} instances of api and 1 more", "ProviderRefused")]
     assert password not in words(await run.fetch_history())
     assert (await world.last("back")).status == "rolled-back"
     assert (await world.instances("back")).keys() == all_of("back", 1, MANY)
