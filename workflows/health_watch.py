@@ -37,6 +37,7 @@ _HOLD_AFTER_END = "a hold after the end begins anew"
 _FAILURES_COUNT = "what fails is told or tried again"
 _GOES_ON = "what keeps failing is restarted ever more rarely"
 _IN_TURN = "replicas are restarted in turn"
+_SLEEPS_ON = "a hold that is given back wakes nobody"
 
 
 @workflow.defn
@@ -325,7 +326,11 @@ class HealthWatch:
     async def _guard(self) -> None:
         """A change that was terminated never gives back: then the app is brought to a known state again."""
         while self._holds and not self._is_over():
-            await workflow.sleep(_HOLD_CHECK_S)
+            if workflow.patched(_SLEEPS_ON):
+                with suppress(TimeoutError):
+                    await workflow.wait_condition(lambda: not self._holds, timeout=_HOLD_CHECK_S)
+            else:
+                await workflow.sleep(_HOLD_CHECK_S)
             for hold in list(self._holds.values()):
                 if not await self._still_runs(hold) and hold.run_id in self._holds:
                     del self._holds[hold.run_id]

@@ -179,6 +179,21 @@ async def test_a_change_holds_what_it_touches_and_nothing_else(client: Client) -
         await until(lambda: world.mended == ["shop-api", "shop-web"])
 
 
+async def test_once_a_change_has_ended_nothing_is_left_that_would_wake_it(client: Client) -> None:
+    async def timers() -> tuple[int, int]:
+        kinds = [event.WhichOneof("attributes") for event in (await handle.fetch_history()).events]
+        return kinds.count("timer_started_event_attributes"), kinds.count("timer_canceled_event_attributes")
+
+    async with watched(client, World(well)) as handle:
+        for hold, expected in (
+            (Hold(run_id="r", components=("web",)), (1, 0)),
+            (Hold(run_id="r", release=True), (1, 1)),
+        ):
+            await handle.signal("hold", hold)
+            await handle.query("state")  # answered when the signal has been heard
+            assert await timers() == expected
+
+
 async def test_a_change_that_can_not_be_started_is_asked_for_again(client: Client) -> None:
     world = World(well, start_change=1)
     async with watched(client, world) as handle:
