@@ -129,6 +129,7 @@ async def test_a_network_that_is_full_says_how_to_get_a_larger_one(world: Docker
     another = spec_of(world, component="api")
     with pytest.raises(NoRoom) as refused:
         await world.provider.deploy(another)
+    assert "outgrown its network" in refused.value.message
     assert "iarnet stop" in refused.value.hint
     assert not refused.value.retryable
     assert await world.provider.inspect(another.name) is None

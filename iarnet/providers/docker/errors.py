@@ -74,8 +74,8 @@ def _answered(error: docker.errors.APIError, where: str) -> IarnetError:
     if error.status_code == 409:
         return Conflict(words, where=where)
     if _NO_ADDRESS in words:
-        hint = "`iarnet stop` and `iarnet start` the app: its network is made again, with room for what it has now"
-        return NoRoom(words, where=where, hint=hint)
+        hint = "`iarnet stop` the app and ask for this change again: its network is then made with room for it"
+        return NoRoom("The app has outgrown its network, in which no address is left", where=where, hint=hint)
     if _NO_SPACE in words:
         return ProviderError(
             words, where=where, hint="free disk space on that host, for example with `docker system prune`"
