@@ -6,6 +6,7 @@
 import asyncio
 from collections.abc import Sequence
 from datetime import datetime
+from operator import attrgetter
 
 from temporalio import workflow
 from temporalio.exceptions import ActivityError, is_cancelled_exception
@@ -38,8 +39,9 @@ from workflows.progress import Story
 from workflows.reaching import at_hand, on_node
 from workflows.undone import left
 
-# Patch: runs that began before it go on as they did (`tests/replay`).
+# Patches: runs that began before them go on as they did (`tests/replay`).
 _CANCELLED_ANYWAY = "what is cancelled and fails is cancelled"
+_EACH_REPLICA = "a replica that runs keeps its network"
 _DOING = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
 
 
@@ -235,8 +237,7 @@ class Change:
         self, deployment: Deployment, failed: Sequence[Operation], removals: Sequence[Operation]
     ) -> tuple[Operation, ...]:
         """Nor is a network left in which nothing runs."""
-        runs = any(row.phase in ("healthy", "completed", "kept") for row in self.story.progress.components)
-        if runs or deployment.previous_revision:
+        if deployment.previous_revision or self._has_brought_any():
             return ()
         places = {op.provider_id: op.queue for op in failed if op.kind in ("pull", "deploy", "ready")}
         after = tuple(operation.id for operation in removals)
@@ -244,6 +245,14 @@ class Change:
             Operation(id=f"release.{id}", kind="release", provider_id=id, queue=queue, after=after)
             for id, queue in places.items()
         )
+
+    def _has_brought_any(self) -> bool:
+        """Whether an instance is well, by the last that is known of each."""
+        if self._execution is None:
+            return False
+        each = attrgetter("instance" if workflow.patched(_EACH_REPLICA) else "component")
+        last = {each(op): well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
+        return bool(self._execution.plan.kept) or any(last.values())
 
     async def _finish(
         self, deployment: Deployment, status: DeploymentStatus, failure: Failure | None, duration_s: float

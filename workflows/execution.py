@@ -36,7 +36,7 @@ _BEGUN: dict[str, ComponentPhase] = {
 
 class Execution:
     """One pass over a plan. `begun` holds the IDs of what was begun, `failed` the operations that failed and may have
-    left something, in their order.
+    left something, in their order; `ends` all that have ended, and whether well.
 
     `undoing`: the plan takes a change back. One failure then keeps nothing from the rest but what stands behind it,
     and each operation has a deadline instead of a number of attempts.
@@ -57,6 +57,7 @@ class Execution:
         self._failure: BaseException | None = None
         self.begun: set[str] = set()
         self.failed: list[Operation] = []
+        self.ends: list[tuple[Operation, bool]] = []
 
     async def run(self) -> None:
         """Raises the first failure, once everything that had begun has ended: nothing goes on behind its back.
@@ -124,6 +125,7 @@ class Execution:
 
     def _end(self, operation: Operation, error: BaseException | None = None) -> None:
         self._states[operation.id] = "done" if error is None else "failed"
+        self.ends.append((operation, error is None))
         if error is None:
             self._on_phase(operation, _ended(operation))
             return

@@ -7,6 +7,7 @@ from temporalio import workflow
 
 from iarnet.models.change import ComponentPhase, ComponentProgress, DeploymentStatus, Failure, Progress
 from iarnet.models.plan import Operation, Plan
+from iarnet.planning.phases import Phases
 
 _MARK: dict[ComponentPhase, str] = {
     "healthy": "✅",
@@ -22,6 +23,7 @@ _GAP = "\u00a0" * 4
 class Story:
     def __init__(self, app: str) -> None:
         self.progress = Progress(app=app)
+        self._phases = Phases()
         self._lines: dict[str, tuple[ComponentProgress, str]] = {}
 
     def step(self, step: str) -> None:
@@ -31,48 +33,16 @@ class Story:
         self._become(deployment_id=deployment_id)
 
     def planned(self, plan: Plan) -> None:
-        """Every component of the plan, in the order of the operations, kept ones last."""
-        phases: dict[str, ComponentProgress] = {}
-        for op in plan.operations:
-            if op.component and op.component not in phases:
-                phases[op.component] = ComponentProgress(
-                    component=op.component, phase="waiting", detail=op.reason, provider_id=op.provider_id
-                )
-        for kept in plan.kept:
-            phases.setdefault(
-                kept.component,
-                ComponentProgress(
-                    component=kept.component,
-                    phase="kept",
-                    detail=kept.reason,
-                    provider_id=kept.provider_id,
-                    instance=kept.instance,
-                ),
-            )
-        self._become(revision=plan.revision, components=tuple(phases.values()))
+        self._phases = Phases(plan.operations, plan.kept)
+        self._become(revision=plan.revision, components=self._phases.rows)
 
     def phase(self, operation: Operation, phase: ComponentPhase) -> None:
-        """A component that has come up is not shown as removed when its old instance goes."""
-        rows = []
-        for row in self.progress.components:
-            if row.component != operation.component:
-                rows.append(row)
-                continue
-            leaving = phase in ("removing", "removed") and row.phase in ("healthy", "completed", "kept")
-            rows.append(row if leaving else _row(row, operation, phase))
-        self._become(components=tuple(rows))
+        self._phases.hear(operation, phase)
+        self._become(components=self._phases.rows)
 
     def undone(self, operation: Operation, phase: ComponentPhase) -> None:
-        """A component that is brought back to what it was; the one that failed stays shown as that."""
-        if phase not in ("healthy", "completed", "removed"):
-            return
-        rows = [
-            _row(row, operation, "rolled-back")
-            if row.component == operation.component and row.phase not in ("failed", "rolled-back")
-            else row
-            for row in self.progress.components
-        ]
-        self._become(components=tuple(rows))
+        self._phases.hear_undone(operation, phase)
+        self._become(components=self._phases.rows)
 
     def left(self, not_undone: tuple[str, ...]) -> None:
         """What is there still, or again not, although the change was undone."""
@@ -101,17 +71,6 @@ class Story:
             line = _cells(row.component, state, row.detail, row.provider_id)
             self._lines[row.component] = row, line
         return line
-
-
-def _row(row: ComponentProgress, operation: Operation, phase: ComponentPhase) -> ComponentProgress:
-    return row.model_copy(
-        update={
-            "phase": phase,
-            "detail": operation.reason if phase != "failed" else f"{operation.kind} failed",
-            "provider_id": operation.provider_id or row.provider_id,
-            "instance": operation.instance or row.instance,
-        }
-    )
 
 
 def _details(progress: Progress, rows: Iterable[str]) -> str:

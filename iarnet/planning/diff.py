@@ -346,7 +346,7 @@ def _stays(instance: Instance, new: Sequence[Wanted]) -> bool:
 def _reason(wanted: Wanted, old: Sequence[Instance], world: World) -> str:
     spec = wanted.spec
     if there := _alike(wanted, world):
-        return "was lost" if there.state == "lost" else "begun, and not known to be ready"
+        return "was lost" if there.state == "lost" else "begun by an earlier attempt"
     before = [i for i in old if i.component == spec.component and i.replica == spec.replica]
     if not before:
         return "new"

@@ -204,3 +204,27 @@ def test_docker_stops_in_the_middle(
         until(ended_well, "the change ends well")
         assert cut.instances("cut")["iarnet-cut-first-r1-0"] == first, "what was done is not done again"
         assert unaccounted(cut, "cut") == []
+
+
+def test_a_replica_that_fails_last_leaves_the_other_its_address(
+    running: NodeProcess, engine: docker.APIClient, repositories: Path
+) -> None:
+    def do(replica: int, *command: str) -> None:
+        name = f"iarnet-uneven-web-r1-{replica}"
+        until(lambda: running.instances("uneven").get(name), f"{name} starts")
+        engine.exec_start(engine.exec_create(at(engine, name), [*command])["Id"])
+
+    def row() -> tuple[str, str]:
+        (web,) = running.api("GET", "/api/v1/apps/uneven").json()["components"]
+        return web["phase"], web["detail"]
+
+    serves = "sh -c 'until cd /tmp/go; do test -e /tmp/no && exit 3; sleep 0.1; done; exec httpd -f -p 8080 -h /etc'"
+    source = application(repositories / "uneven", server(command=serves, replicas="2"))
+    running.ok("import", source.url, "--name", "uneven")
+    accepted = running.api("POST", "/api/v1/apps/uneven/deploy", {})
+    do(0, "mkdir", "/tmp/go")
+    until(lambda: row() == ("starting", "new, 1 of 2 done"), "one of them is healthy")
+    do(1, "touch", "/tmp/no")
+    assert running.finished(accepted)["failure"]["message"] == "web ended with exit code 3 instead of serving."
+    assert row() == ("failed", "deploy failed")
+    assert httpx.get(f"{running.address('uneven')}/hostname").status_code == 200

@@ -80,7 +80,7 @@ def test_what_was_begun_and_not_seen_through_is_waited_for_before_anything_goes(
     operations, kept = diff(World(wanted=[Wanted(begun, "p")], actual=[running(old), running(begun, epoch=5)]))
     assert ids(operations) == ["deploy.web.0", "commit", f"remove.{old.name}"]
     assert op(operations, f"remove.{old.name}").after == ("commit",)
-    assert op(operations, "deploy.web.0").reason == "begun, and not known to be ready"
+    assert op(operations, "deploy.web.0").reason == "begun by an earlier attempt"
     assert kept == ()
     world = World(wanted=[Wanted(begun, "p")], actual=[running(old), running(begun, epoch=5)], proven=5)
     assert [k.instance for k in diff(world)[1]] == [begun.name]
