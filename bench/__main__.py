@@ -28,6 +28,7 @@ from bench.resuming import resuming
 from bench.servers import servers
 from bench.throughput import throughput
 from iarnet import garbage
+from workers import temporal_log
 
 Row = Callable[[LoadProgram, Path, Options], Awaitable[list[Figure]]]
 
@@ -59,7 +60,9 @@ def main() -> None:
     if unknown := set(given.rows) - ROWS.keys():
         parser.error(f"no row is called {', '.join(sorted(unknown))}; there are {', '.join(ROWS)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as Ctrl-C, so that nothing of it stays
-    garbage.settle()  # as a node does: some of them run in this process
+    # As a node does: some of them run in this process.
+    garbage.settle()
+    temporal_log.take_over()
     print(asyncio.run(measure(given.rows or list(ROWS), Options(given.scale))))
 
 
