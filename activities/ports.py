@@ -81,7 +81,7 @@ class HostPorts:
         if publish == "exact" and wanted:
             if await taken(wanted):
                 return wanted
-            raise _taken(key, wanted, (await self._ledger.ports(provider.info.id)).get((wanted, transport)))
+            raise _taken(app, key, wanted, (await self._ledger.ports(provider.info.id)).get((wanted, transport)))
         kept = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
         for port in _candidates(wanted, kept, self._pool):
             if await taken(port):
@@ -118,12 +118,12 @@ def _candidates(wanted: int | None, kept: int | None, pool: Iterable[int]) -> It
     yield from pool
 
 
-def _taken(key: str, port: int, holder: tuple[str, str] | None) -> PortTaken:
+def _taken(app: str, key: str, port: int, holder: tuple[str, str] | None) -> PortTaken:
     component = key.split("/")[0]
     who = f"{holder[1].split('/')[0]} of the app {holder[0]}" if holder else "another program on that machine"
     return PortTaken(
         f"Port {port}, which {component} asks for, is held by {who}.",
         where=key,
         component=component,
-        hint=f"Free it, or choose another: --set {component}.publish=auto",
+        hint=f"Free it, or choose another: `iarnet fork {app} --set {component}.publish=auto`.",
     )

@@ -9,6 +9,7 @@ from iarnet.errors import InstanceExited, NotFound, NotReady
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import Condition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
+from iarnet.models.resources import MIB
 from iarnet.providers.base import Provider
 
 _FIRST_S = 0.02
@@ -104,7 +105,8 @@ def _retry(spec: InstanceSpec) -> str:
 
 
 def _exited(spec: InstanceSpec, instance: Instance, goal: Condition) -> InstanceExited:
-    more = f"Give it more memory: `iarnet fork {spec.app} --set {spec.component}.memory=512Mi`."
+    mib = max(512, 2 * spec.resources.memory_bytes // MIB)
+    more = f"Give it more memory: `iarnet fork {spec.app} --set {spec.component}.memory={mib}Mi`."
     hint = more if instance.killed else _retry(spec)
     what = "before it had done its work" if goal == "completed" else "instead of serving"
     return InstanceExited(

@@ -142,8 +142,11 @@ class Recording:
     def _addresses(self, running: list[Instance], services: list[Service]) -> dict[str, str]:
         """Of what the instances publish themselves, and of what the gateway does for them."""
         direct = [(i.component, "http", port.host_port) for i in running for port in i.ports]
+        there = {i.component for i in running}
         served = [
-            (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_port) for s in services
+            (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_port)
+            for s in services
+            if s.component in there
         ]
         return {
             component: f"{scheme}://{self._host}:{port}" for component, scheme, port in (*direct, *served) if port

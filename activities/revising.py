@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from iarnet import faults
-from iarnet.errors import NotFound, NothingToRun, WrongPort
+from iarnet.errors import MissingSetting, NotFound, NothingToRun, WrongPort
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, Revision, Settings
 from iarnet.models.change import ChangeRequest
@@ -13,7 +13,8 @@ from iarnet.models.image import BuildRequest
 from iarnet.models.source import Source
 from iarnet.models.work import Prepare
 from iarnet.planning.desired import check, qualify, written
-from iarnet.planning.graph import order
+from iarnet.planning.graph import closure, order
+from iarnet.planning.partial import partial
 from iarnet.planning.volumes import with_data_kept
 from iarnet.secrets.base import Secrets
 from iarnet.sources.base import Sources, Tree
@@ -50,47 +51,89 @@ class Revising:
         """The revision to reach, stored unless this is a dry run, with the generated secrets that it names."""
         request = prepare.request
         app = await self._store.apps.get(request.app)
-        if request.revision is not None and (prepare.compensation or not request.settings):
+        if request.revision is not None and (prepare.compensation or not (request.settings or request.secrets)):
             revision = await self._old(app, request.revision)
             if await self._is_away(revision):
                 revision = await self._renumbered(revision, prepare.dry_run)
             return Target(revision, await self._builds(app, revision), _differing(app.settings, revision.settings))
-        if request.cause == "migrate" and app.revision:
-            return await self._moved(app, prepare.dry_run)
-        settings = wanted = _merged(app.settings, request)
+        runs = await self._current(app)
+        if request.cause == "migrate" and runs:
+            # What runs, and nothing newer.
+            revision = await self._renumbered(runs, prepare.dry_run)
+            return Target(revision, await self._builds(app, revision))
+        settings = _merged(app.settings, request)
         _refuse_set(app.name, settings, request.observed)
-        commit = prepare.commit
-        if request.revision is not None:
-            # Only what is asked changes: what else was set, or imported, since then waits for a deployment.
-            old = await self._old(app, request.revision)
-            commit, wanted = old.commit, _merged(old.settings, request)
-        revision, is_new = await self._next(app, commit, wanted, fresh=request.cause == "migrate")
-        if not prepare.dry_run:
-            if settings != app.settings:
-                await self._store.apps.set_settings(app.name, settings)
-            if is_new:
-                await self._store.facts.save_revision(revision)
-            faults.reached("revision.saved")
-            await self._ensure_secrets(revision)
+        try:
+            revision = await self._asked(app, prepare, settings, runs)
+        except MissingSetting:
+            await self._keep(app, settings, prepare)  # nothing is wrong with them: they may be given one by one
+            raise
+        await self._keep(app, settings, prepare)
+        revision = await self._saved(revision, prepare.dry_run)
         return Target(revision, await self._builds(app, revision))
 
     async def latest(self, name: str) -> Revision:
         """The last one, or what a deployment would make the first. Raises what would keep it from that."""
-        latest = next(iter(await self._store.facts.revisions(name, limit=1)), None)
-        if latest:
+        if latest := await self._latest(name):
             return latest
         app = await self._store.apps.get(name)
-        revision, _ = await self._next(app, "", app.settings, fresh=False)
+        return _checked(await self._made(app, "", app.settings, None))
+
+    async def _latest(self, name: str) -> Revision | None:
+        return next(iter(await self._store.facts.revisions(name, limit=1)), None)
+
+    async def _current(self, app: App) -> Revision | None:
+        """The one that runs, or ran last; where none ever came up, the one that was tried last."""
+        return await self._old(app, app.revision) if app.revision else await self._latest(app.name)
+
+    async def _asked(self, app: App, prepare: Prepare, settings: Settings, runs: Revision | None) -> Revision:
+        request = prepare.request
+        if request.revision is not None:
+            return _checked(await self._varied(app, await self._old(app, request.revision), request))
+        new = await self._made(app, prepare.commit, settings, runs)
+        if request.components:
+            released = closure(request.components, [c.name for c in new.components], new.edges)
+            new = partial(new, released, await self._there(app, runs or new))
+        return _checked(new)
+
+    async def _there(self, app: App, revision: Revision) -> Revision:
+        """Of one that never came up, what it has left."""
+        if app.revision:
+            return revision
+        left = {instance.component for instance in await self._store.instances.list(app=app.name)}
+        return revision.model_copy(update={"components": tuple(c for c in revision.components if c.name in left)})
+
+    async def _varied(self, app: App, old: Revision, request: ChangeRequest) -> Revision:
+        """Only what is asked changes: what else was set, or imported, since then waits for a deployment."""
+        settings = _merged(old.settings, request)
+        new = await self._made(app, old.commit, _of(settings, lambda name: name not in old.left_out), old)
+        if not old.left_out:
+            return new
+        asked = _of(_merged(Settings(), request), lambda name: name in old.left_out)
+        varied = self._correct(Analysis(tree=old.tree, components=old.components), asked).components
+        released = {c.name for c in new.components} - old.left_out.keys()
+        whole = partial(new, released, old.model_copy(update={"components": varied}))
+        return whole.model_copy(update={"settings": settings})
+
+    async def _saved(self, revision: Revision, dry_run: bool) -> Revision:
+        """The latest again when nothing has changed, else with the next number."""
+        latest = await self._latest(revision.app)
+        same = latest if latest and _same(latest, revision) else None
+        revision = same or revision.model_copy(update={"number": latest.number + 1 if latest else 1})
+        if not dry_run:
+            if not same:
+                await self._store.facts.save_revision(revision)
+            faults.reached("revision.saved")
+            await self._ensure_secrets(revision)
         return revision
 
-    async def _moved(self, app: App, dry_run: bool) -> Target:
-        """What runs, and nothing newer."""
-        revision = await self._renumbered(await self._old(app, app.revision), dry_run)
-        return Target(revision, await self._builds(app, revision))
+    async def _keep(self, app: App, settings: Settings, prepare: Prepare) -> None:
+        if settings != app.settings and not prepare.dry_run:
+            await self._store.apps.set_settings(app.name, settings)
 
     async def _renumbered(self, revision: Revision, dry_run: bool) -> Revision:
         """The same under a new number: what is lost keeps its name until it comes back."""
-        latest = next(iter(await self._store.facts.revisions(revision.app, limit=1)), revision)
+        latest = await self._latest(revision.app) or revision
         again = revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
         if not dry_run:
             await self._store.facts.save_revision(again)
@@ -111,33 +154,24 @@ class Revising:
             raise NotFound(f"{app.name} has no revision {number}.", where=app.name, hint=f"There are: {known}.")
         return revision
 
-    async def _next(self, app: App, commit: str, settings: Settings, *, fresh: bool) -> tuple[Revision, bool]:
-        """The latest revision again when nothing has changed, else a new one with the next number. `fresh` forces a
-        new number."""
+    async def _made(self, app: App, commit: str, settings: Settings, before: Revision | None) -> Revision:
+        """Of all components, and without a number of its own yet. `before` says where data lies."""
         source, analysis = await self._analysed(app, commit)
         components = tuple(qualify(app.name, c, analysis.edges) for c in analysis.components)
-        qualified = analysis.model_copy(update={"components": components})
-        corrected = self._correct(qualified, settings)
+        corrected = self._correct(analysis.model_copy(update={"components": components}), settings)
         components = tuple(map(written, corrected.components))
-        for component in components:
-            check(app.name, component)
-        order((c.name for c in components), corrected.edges)
-        latest = next(iter(await self._store.facts.revisions(app.name, limit=1)), None)
-        revision = Revision(
+        return Revision(
             app=app.name,
-            number=latest.number + 1 if latest else 1,
+            number=1,
             commit=source.commit,
             tree=source.tree,
             subdir=source.git.subdir,
-            components=with_data_kept(components, latest.components if latest else ()),
+            components=with_data_kept(components, before.components if before else ()),
             edges=corrected.edges,
             images=await self._images(app, source, components),
             settings=settings,
             created_at=self._clock(),
         )
-        if latest and not fresh and _same(latest, revision):
-            return latest, False
-        return revision, True
 
     async def _analysed(self, app: App, commit: str) -> tuple[Source, Analysis]:
         source = await self._store.facts.source(app.name, commit)
@@ -167,7 +201,7 @@ class Revising:
             c.name: BuildRequest(
                 app=app.name,
                 component=c.name,
-                tree=revision.tree,
+                tree=revision.tree_of(c.name),
                 subdir=revision.subdir,
                 build=c.build,
                 image=revision.images[c.name],
@@ -186,6 +220,22 @@ class Revising:
         for name in sorted(named - given):
             await self._secrets.ensure(name)
             faults.reached("secret.made")
+
+
+def _checked(revision: Revision) -> Revision:
+    for component in revision.components:
+        check(revision.app, component)
+    order((c.name for c in revision.components), revision.edges)
+    return revision
+
+
+def _of(settings: Settings, counts: Callable[[str], bool]) -> Settings:
+    """Those of some components."""
+
+    def theirs(given: Mapping[str, str]) -> dict[str, str]:
+        return {key: value for key, value in given.items() if counts(key.partition(".")[0])}
+
+    return Settings(**{kind: theirs(given) for kind, given in settings})
 
 
 def _merged(settings: Settings, request: ChangeRequest) -> Settings:

@@ -153,7 +153,8 @@ class Watching:
         What was being stopped or deleted, by a change that is lost, is stopped, whatever was asked for.
         """
         app = await self._store.apps.get(request.app)
-        request = _as_was_wanted(request, app)
+        tried = [revision.number for revision in await self._store.facts.revisions(app.name, limit=1)]
+        request = _as_was_wanted(request, app, next(iter(tried), None))
         asker = _asker()
         if asker and activity.info().attempt > 1 and await self._has_asked(asker, request.app):
             return True
@@ -257,13 +258,13 @@ class Watching:
         )
 
 
-def _as_was_wanted(request: ChangeRequest, app: App) -> ChangeRequest:
+def _as_was_wanted(request: ChangeRequest, app: App, tried: int | None) -> ChangeRequest:
     """Healing and recovering bring back what ran: a commit or setting that nobody has deployed yet is not their
-    business."""
+    business. `tried`: the last revision, which counts where none ever came up."""
     if app.status in ("stopping", "deleting"):
         return request.model_copy(update={"cause": "stop"})
     if request.cause in ("heal", "recover"):
-        return request.model_copy(update={"revision": app.revision or None})
+        return request.model_copy(update={"revision": app.revision or tried})
     return request
 
 

@@ -103,8 +103,11 @@ class ChangeBody(Value):
     fetch: Flag = Field(default=True, description="look for a new commit first")
 
 
+AsBefore = Annotated[OnFailure, Field(description="`auto`: as the change that is tried again")]
+
+
 class RetryBody(Value):
-    on_failure: OnFailure = "auto"
+    on_failure: AsBefore = "auto"
     fetch: Flag = Field(default=True, description="look for a commit with the fix first", examples=[True])
 
 
@@ -113,11 +116,12 @@ class ForkBody(Value):
 
     settings: SettingMap = {}
     secrets: SecretMap = {}
-    on_failure: OnFailure = "hold"
+    on_failure: AsBefore = "auto"
 
 
 class RollbackBody(Value):
-    """Without `revision`, the last that was deployed with success before the current one."""
+    """Without `revision`, the last that was deployed with success before the current one, or before one that has
+    failed and was not undone."""
 
     revision: Annotated[int, Field(ge=1, le=MAX_ID, examples=[3]), NUMBER] | None = None
     on_failure: OnFailure = "auto"

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from iarnet.errors import NotFound
+from iarnet.errors import Conflict, NotFound
 from iarnet.models.app import Revision
 from iarnet.secrets.base import Secrets, holding
 
@@ -26,3 +26,13 @@ def check_component(revision: Revision, component: str) -> None:
     if revision.component(component) is None:
         names = ", ".join(c.name for c in revision.components)
         raise NotFound(f"{revision.app!r} has no component {component!r}", where=component, hint=f"it has {names}")
+
+
+def not_running(app: str, component: str = "") -> Conflict:
+    """For what can only be done to something that runs."""
+    what = f"{component} of {app} does not run" if component else f"nothing of {app} runs"
+    hint = (
+        f"`iarnet start {app}` starts what is stopped, `iarnet scale` gives it replicas, `iarnet retry {app}` goes on"
+        " after a failure; a job that has ended stays so"
+    )
+    return Conflict(what, where=f"{app}/{component}".removesuffix("/"), hint=hint)

@@ -153,7 +153,7 @@ def compose(known: Known) -> AppView:
 
 def _status(app: App, components: Iterable[ComponentView]) -> AppStatus:
     """A change that has failed leaves what runs alone."""
-    runs = app.revision and all(c.state in ("running", "completed") for c in components)
+    runs = app.revision and all(c.state in ("running", "completed") for c in components if c.replicas)
     return "running" if app.status == "failed" and runs else app.status
 
 

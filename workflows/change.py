@@ -79,6 +79,7 @@ class Change:
                 workflow_id=info.workflow_id,
                 run_id=info.run_id,
                 git=self._request.git,
+                request=self._request,
             ),
             **LOCAL,
         )

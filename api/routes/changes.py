@@ -12,7 +12,7 @@ from api.bodies import (
 )
 from api.deps import Given, Start, Watch
 from api.errors import refusals
-from api.existing import check_component, check_secrets
+from api.existing import check_component, check_secrets, not_running
 from api.starter import Accepted
 from api.views import current_revision
 from iarnet.analysis.corrections import check_values
@@ -30,11 +30,13 @@ from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
 from iarnet.models.change import ChangeRequest, RestartRequest
 from iarnet.models.plan import Plan
+from iarnet.planning.again import again
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
 CHANGE = refusals(NotFound, ChangeInProgress, Missing)
+_OF_THE_WATCH = ("heal", "recover", "migrate")
 
 
 @router.post(
@@ -93,8 +95,13 @@ async def retry(
     app: AppName, given: Given, start: Start, response: Response, body: RetryBody = RetryBody()
 ) -> Accepted:
     await given.store.apps.get(app)
-    revision = await _retried(given.store, app)
-    request = ChangeRequest(app=app, cause="retry", revision=revision, **body.model_dump())
+    before = await _tried(given.store, app)
+    if before is None:
+        raise _nothing_yet(app)
+    if before.cause in ("stop", "delete"):
+        hint = f"{before.cause} it again, or start it: iarnet start {app}"
+        raise Conflict(f"the last change of {app!r} was to {before.cause} it", where=app, hint=hint)
+    request = again(before, ChangeRequest(app=app, cause="retry", **body.model_dump()))
     return _at(response, await start.change("DeployApp", request))
 
 
@@ -111,7 +118,8 @@ async def fork(app: AppName, given: Given, start: Start, response: Response, bod
         raise InvalidInput("nothing is changed", where="settings", hint="give at least one setting or secret")
     check_values(body.settings)
     await check_secrets(given.secrets, body.secrets.values())
-    request = ChangeRequest(app=app, cause="fork", fetch=False, **body.model_dump())
+    before = await _tried(given.store, app) or ChangeRequest(app=app)
+    request = again(before, ChangeRequest(app=app, cause="fork", fetch=False, **body.model_dump()))
     return _at(response, await start.change("DeployApp", request))
 
 
@@ -164,6 +172,9 @@ async def restart(
     revision = await _deployed(given.store, app)
     if body.component:
         check_component(revision, body.component)
+    instances = await given.store.instances.list(app=app)
+    if not any(i.state == "running" and body.component in (None, i.component) for i in instances):
+        raise not_running(app, body.component or "")
     return _at(response, await start.restart(app, RestartRequest(component=body.component or "")))
 
 
@@ -179,20 +190,20 @@ async def cancel(app: AppName, given: Given, start: Start, response: Response) -
     return _at(response, await start.cancel(app))
 
 
-async def _retried(store: Store, app: str) -> int | None:
-    """The revision that the last change wanted to go to; None when it wanted the newest state."""
+async def _tried(store: Store, app: str) -> ChangeRequest | None:
+    """What was asked for last; what the watch has mended since does not count."""
     changes = await store.facts.deployments(app)
-    last = next(iter(changes), None)
-    if last is None:
-        raise _nothing_yet(app)
-    if last.cause in ("stop", "delete"):
-        hint = f"{last.cause} it again, or start it: iarnet start {app}"
-        raise Conflict(f"the last change of {app!r} was to {last.cause} it", where=app, hint=hint)
-    newest = next(iter(await store.facts.revisions(app, limit=1)), None)
-    tried = next((change for change in changes if change.cause != "retry"), last)
-    was_to_stay = tried.cause in ("start", "scale") and await _last_run(store, app)
-    is_old = newest and last.revision < newest.number
-    return last.revision if last.revision and (was_to_stay or is_old) else None
+    counted = [c for c in changes if c.cause not in _OF_THE_WATCH or c.status != "succeeded"] or changes
+    if not counted:
+        return None
+    last = counted[0]
+    asked = await store.facts.request(last.id)
+    if asked and last.cause != "migrate":
+        return asked
+    # A move names no revision, and older versions have kept no request.
+    stays = last.revision or await _last_run(store, app)
+    revision = None if last.cause in ("deploy", "retry", "fork") else stays
+    return ChangeRequest(app=app, cause=last.cause, revision=revision)
 
 
 async def _deployed(store: Store, app: str) -> Revision:
@@ -208,8 +219,11 @@ async def _last_run(store: Store, app: str) -> int | None:
 
 
 async def _previous(store: Store, app: App) -> int:
-    """The last revision before the current that a change brought to life."""
-    good = [d for d in await store.facts.deployments(app.name) if d.status == "succeeded" and d.revision]
+    """The last revision that a change brought to life, before the current one or before what has failed and stays."""
+    changes = [d for d in await store.facts.deployments(app.name) if d.revision]
+    if app.revision and changes and changes[0].status == "failed" and changes[0].revision != app.revision:
+        return app.revision
+    good = [d for d in changes if d.status == "succeeded"]
     current = app.revision or (good[0].revision if good else 0)
     earlier = next((d.revision for d in good if d.revision < current), None)
     if earlier is None:

@@ -8,6 +8,7 @@ from pydantic import ValidationError
 from api.bodies import AttendedBody, CommandBody
 from api.deps import Given
 from api.errors import refusals
+from api.existing import not_running
 from api.routes.logs import instances_of
 from api.services import Services
 from api.sitting import refuse, sit
@@ -58,6 +59,6 @@ async def _running(
 ) -> Execution:
     running = [i for i in await instances_of(given.store, app, component) if i.state == "running"]
     if not running:
-        raise Conflict(f"{component} of {app} does not run", where=f"{app}/{component}", hint=f"iarnet start {app}")
+        raise not_running(app, component)
     provider = given.providers.get(running[0].provider_id)
     return await provider.execute(running[0].name, command, reads=reads, terminal=terminal)

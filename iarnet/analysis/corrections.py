@@ -17,6 +17,7 @@ from iarnet.models.component import Component, ComponentKind, Ejection, EnvVar, 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(Limits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
+_ANOTHER = "give it another value; an empty one takes the setting back"
 _GROUPS = {"health": HEALTH_FIELDS, "limits": LIMIT_FIELDS, "ejection": EJECTION_FIELDS}
 
 
@@ -89,11 +90,11 @@ def _corrected(component: Component, field: str, value: str, key: str) -> Compon
         return _update(component, **_FIELDS[field](component, value))
     except ValidationError as error:
         first = error.errors()[0]
-        raise InvalidInput(f"{key}={value[:100]}: {first['msg']}", where=key) from error
+        raise InvalidInput(f"{key}={value[:100]}: {first['msg']}", where=key, hint=_ANOTHER) from error
     except InvalidComponent as error:
         raise InvalidInput(f"{key}: {error.message}", where=key, hint=error.hint) from error
     except ValueError as error:
-        raise InvalidInput(f"{key}: {error}", where=key) from error
+        raise InvalidInput(f"{key}: {error}", where=key, hint=_ANOTHER) from error
 
 
 def _update(component: Component, **fields: Any) -> Component:

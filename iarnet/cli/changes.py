@@ -97,7 +97,7 @@ def fork(
     app: App,
     settings: Set = None,
     secrets: Secret = None,
-    on_failure: OnFailure = "hold",
+    on_failure: OnFailure = "auto",
     detach: Detach = False,
 ) -> None:
     """Try a failed change again with one input changed."""
@@ -197,5 +197,5 @@ def _tell_kept(session: Session, app: str) -> None:
     with suppress(IarnetError):
         settings = session.node.get("apps", app, "settings")
         if keys := [*settings["values"], *settings["secrets"]]:
-            back = f"`iarnet deploy {app} --set {keys[-1]}=` takes one back"
+            back = f"`iarnet deploy {app} --set {'KEY' if keys[1:] else keys[0]}=` takes one back"
             session.show.note(f"settings that are kept: {', '.join(keys)}; {back}", style="yellow")

@@ -136,7 +136,13 @@ def _raise_for(response: httpx.Response) -> None:
 
 def problem(data: dict[str, Any]) -> IarnetError:
     """The error that a problem+json document stands for."""
-    return error_from({**data, "message": data.get("detail") or data.get("title") or ""})
+    message = data.get("detail") or data.get("title") or ""
+    part, _, field = str(data.get("where") or "").partition(".")
+    if data.get("code") == "InvalidInput" and part in ("body", "path", "query") and field:
+        # Who types a command has written no request.
+        message = message.removeprefix(f"{part}.")
+        data = {**data, "where": field, "hint": "give it another value; `--help` shows what a command takes"}
+    return error_from({**data, "message": message})
 
 
 def _decoded(response: httpx.Response) -> Any:

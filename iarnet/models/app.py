@@ -43,7 +43,8 @@ class App(Value):
 class Revision(Value):
     """An immutable desired state. `number` starts at 1; `images` maps component to image.
 
-    `subdir` is the folder of `tree` that is the application.
+    `subdir` is the folder of `tree` that is the application. `left_out`: the components that its deployment was not
+    of, each with the tree that it is made from instead.
     """
 
     app: AppName
@@ -55,7 +56,11 @@ class Revision(Value):
     edges: tuple[Edge, ...] = ()
     images: dict[str, str] = {}
     settings: Settings = Settings()
+    left_out: dict[str, str] = {}
     created_at: Time
+
+    def tree_of(self, component: str) -> str:
+        return self.left_out.get(component, self.tree)
 
     def component(self, name: str) -> Component | None:
         return next((c for c in self.components if c.name == name), None)

@@ -54,8 +54,8 @@ class SelectRequest(Request):
 class ChangeRequest(Request):
     """The input of `DeployApp`, `StopApp` and `DeleteApp`.
 
-    `revision`: go to that one (rollback) instead of making a new one; with `settings`, to one that differs from it in
-    these alone (scale). `fetch`: look for a new commit first.
+    `revision`: go to that one (rollback) instead of making a new one; with `settings` or `secrets`, to one that
+    differs from it in these alone (scale). `fetch`: look for a new commit first.
     `components`: only these, and what they depend on. `settings`, `secrets` and `observed` are merged into the app's
     own.
     `on_failure` `auto` means `rollback` when an old revision runs, else `hold`.
@@ -169,7 +169,8 @@ class Deployment(Value):
 
 
 class Begin(Value):
-    """The start of a change, in the store: a fresh epoch for the app."""
+    """The start of a change, in the store: a fresh epoch for the app. `request` is kept for whoever tries it
+    again."""
 
     app: AppName
     cause: Cause
@@ -178,6 +179,7 @@ class Begin(Value):
     node: str = ""
     git: GitSource | None = None
     trace: str = ""
+    request: ChangeRequest | None = None
 
 
 class Started(Value):

@@ -6,12 +6,13 @@ from iarnet.errors import NoRoom
 from iarnet.models.placement import Assignment, Demand, Placement, Rejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.filters import fitting, largest, reject
+from iarnet.placement.filters import fitting, free, largest, reject
 from iarnet.placement.scorers import score
 
 _GET_ONE = (
     "Start Docker on this machine, or connect a provider: iarnet providers add; `iarnet providers ls` shows them."
 )
+_LITTLE = {"memory_bytes": "memory=128Mi", "storage_bytes": "storage=1Gi", "gpu_millis": "gpu=0"}
 
 
 def place(
@@ -76,10 +77,21 @@ def _no_room(group: Sequence[Demand], rejections: Sequence[Rejection], ask_less:
 
 
 def _ask_less(group: Sequence[Demand], states: Sequence[ProviderState], app: str) -> str:
-    most = largest(group)
-    fit = max((fitting(group, state) for state in states), default=0)
-    less = f"replicas={fit}" if 0 < fit < most.replicas else "memory=128Mi"
-    return f"Ask for less (`iarnet fork {app} --set {most.component}.{less}`), free something, or add a provider."
+    """Of what there is too little."""
+    advice = f"Ask for less (`iarnet fork {app} --set {_less(group, states)}`), free" if states else "Free"
+    return f"{advice} something, or add a provider."
+
+
+def _less(group: Sequence[Demand], states: Sequence[ProviderState]) -> str:
+    """A setting."""
+    cores = max(state.capacity.total.cpu_millis for state in states)
+    if greedy := next((d for d in group if d.resources.cpu_millis > cores), None):
+        return f"{greedy.component}.cpu={cores / 1000:g}"
+    wanted = _wanted(group)
+    lacking = (k for k in _LITTLE if all(getattr(wanted, k) > getattr(free(state), k) for state in states))
+    kind = next(lacking, "memory_bytes")
+    most, fit = largest(group, kind), max(fitting(group, state, kind) for state in states)
+    return f"{most.component}.{f'replicas={fit}' if 0 < fit < most.replicas else _LITTLE[kind]}"
 
 
 def _wanted(group: Sequence[Demand]) -> Resources:

@@ -42,11 +42,12 @@ def check(app: str, component: Component) -> None:
     """Refuse what could never run, or must not. Raises `MissingSetting`, `InvalidComponent`."""
     missing = [env.name for env in component.env if env.required and env.value is None and env.secret is None]
     if missing:
+        given = " ".join(f"--set {component.name}.env.{name}=VALUE" for name in missing)
         raise MissingSetting(
             f"{component.name} needs {', '.join(missing)}, and nobody has set it.",
             component=component.name,
             where=f"{component.name}.env.{missing[0]}",
-            hint=f"iarnet deploy {app} --set {component.name}.env.{missing[0]}=VALUE, or --secret with a name.",
+            hint=f"iarnet deploy {app} {given}, or --secret with a name.",
         )
     unknown = next((file for file in component.files if file.value is None and file.secret is None), None)
     if unknown:
@@ -69,7 +70,7 @@ def check(app: str, component: Component) -> None:
             f" {component.replicas} replicas.",
             component=component.name,
             where=f"{component.name}.replicas",
-            hint=f"Keep one: `iarnet scale` it with {component.name}=1.",
+            hint=f"Keep one: `iarnet fork {app} --set {component.name}.replicas=1`.",
         )
 
 

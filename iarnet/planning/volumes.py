@@ -1,4 +1,4 @@
-"""Whose a volume is: a description says who mounts it, the last revision where the data is."""
+"""Whose a volume is: a description says who mounts it, the revision that runs where the data is."""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from iarnet.models.component import Component, Volume
 
 def with_data_kept(components: Sequence[Component], before: Sequence[Component]) -> tuple[Component, ...]:
     """Each volume stays that of the component under whose name its data lies, also where another one is the first to
-    mount it by now, or that component is called otherwise. `before`: the last revision."""
+    mount it by now, or that component is called otherwise. `before`: what runs, or ran last."""
     mounts: dict[tuple[str, str], list[tuple[Component, Volume]]] = defaultdict(list)
     for component in components:
         for volume in component.volumes:
@@ -24,7 +24,7 @@ def with_data_kept(components: Sequence[Component], before: Sequence[Component])
 
 
 class _Known:
-    """Where the data of the last revision lies."""
+    """Where the data lies by now."""
 
     def __init__(self, components: Sequence[Component], before: Sequence[Component]) -> None:
         self._names = {component.name for component in components}
@@ -43,7 +43,7 @@ class _Known:
     def _found(self, component: str, place: tuple[str, str]) -> str:
         """What is new may be what is gone, under another name."""
         if component in self._before:
-            return self._before[component].get(place, "")
+            return next((owner for (name, _), owner in self._before[component].items() if name == place[0]), "")
         gone = self._gone[place]
         return next(iter(gone)) if len(gone) == 1 else ""
 

@@ -197,7 +197,8 @@ def _needed(given: dict[str, str], key: str, where: str) -> str:
         raise InvalidInput(
             f"A Docker engine over TCP needs {where}.{key}",
             where=f"{where}.{key}",
-            hint="give ca_cert, client_cert and the secret client_key; without TLS anyone could control that host",
+            hint="give `--config-value ca_cert=@FILE --config-value client_cert=@FILE --secret client_key=NAME`;"
+            " without TLS anyone could control that host",
         )
     return given[key]
 

@@ -78,9 +78,8 @@ class SealedSecrets:
     async def get(self, name: str) -> str:
         sealed = await self._rows.get(_row(name))
         if sealed is None:
-            raise NotFound(
-                f"There is no secret {name!r}.", where=name, hint="Store it first: PUT a secret of this name."
-            )
+            hint = f"Store it first: `iarnet secrets set {name}`."
+            raise NotFound(f"There is no secret {name!r}.", where=name, hint=hint)
         value = self._unsealed(name, sealed)
         self._remember(value)
         return value

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppStatus, Event, Revision, Settings
-from iarnet.models.change import Begin, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.change import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import Lease, Place
@@ -110,6 +110,10 @@ class Facts(Protocol):
     async def save_plan(self, deployment_id: str, plan: Plan) -> None: ...
 
     async def plan(self, deployment_id: str) -> Plan | None: ...
+
+    async def request(self, deployment_id: str) -> ChangeRequest | None:
+        """What it was begun with, if that was said."""
+        ...
 
     async def save_source(self, source: Source) -> None: ...
 

@@ -7,7 +7,7 @@ from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
 
 from iarnet.errors import NotFound, StaleEpoch
 from iarnet.models.app import App, AppStatus
-from iarnet.models.change import Begin, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.change import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.models.plan import Cause, Plan
 from iarnet.store.apps import change_app, create_app, delete_app, read_app
 from iarnet.store.base import Clock
@@ -22,11 +22,12 @@ SUPERSEDED = Failure(
     hint="its workflow was terminated or reset; look at the newest deployment",
 )
 
-_DEPLOYMENTS = select(*(column for column in deployments.c if column.name != "plan"))
+_DEPLOYMENTS = select(*(column for column in deployments.c if column.name not in ("plan", "request")))
 _NEWEST_FIRST = _DEPLOYMENTS.order_by(deployments.c.number.desc()).limit(bindparam("limit"))
 _PROVEN = select(func.max(deployments.c.epoch)).where(deployments.c.status == "succeeded")
 _ALIVE = select(deployments.c.revision).where(deployments.c.status == "succeeded", deployments.c.revision > 0)
 _PLANS = select(deployments.c.plan)
+_REQUESTS = select(deployments.c.request)
 _CHANGE = update(deployments).where(deployments.c.id == bindparam("which"))
 
 
@@ -84,6 +85,9 @@ class Deployments:
     async def plan(self, deployment_id: str) -> Plan | None:
         return await self._database.read(lambda connection: find(connection, _PLANS, id=deployment_id).scalar())
 
+    async def request(self, deployment_id: str) -> ChangeRequest | None:
+        return await self._database.read(lambda connection: find(connection, _REQUESTS, id=deployment_id).scalar())
+
 
 def _begin(connection: Connection, begin: Begin, now: datetime) -> Deployment:
     if begun := _of_run(connection, begin.run_id):
@@ -99,11 +103,11 @@ def _begin(connection: Connection, begin: Begin, now: datetime) -> Deployment:
         epoch=app.epoch + 1,
         previous_revision=_to_go_back_to(app, newest),
         started_at=now,
-        **begin.model_dump(exclude={"git"}),
+        **begin.model_dump(exclude={"git", "request"}),
     )
     values = {"epoch": deployment.epoch, "status": STATUS.get(begin.cause, "deploying"), "updated_at": now}
     change_app(connection, app.name, values)
-    connection.execute(deployments.insert(), {key: getattr(deployment, key) for key in Deployment.model_fields})
+    connection.execute(deployments.insert(), {**dict(deployment), "request": begin.request})
     return deployment
 
 

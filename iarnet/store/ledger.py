@@ -168,7 +168,8 @@ def _refuse_without_room(
                 f"{provider_id} is short of {key.partition('_')[0]}: {size}",
                 where=provider_id,
                 component=next(lease.component for lease in new if getattr(lease.resources, key)),
-                hint="ask for less, stop something there, or add a provider",
+                hint="Ask for less, stop something there, or add a provider. What is replaced keeps its room until"
+                " its successor is healthy; `iarnet stop` before the deployment frees it.",
             )
 
 

@@ -33,7 +33,7 @@ def _is_newer(connection: Connection, scripts: ScriptDirectory) -> bool:
     known = {script.revision for script in scripts.walk_revisions()}
     if current is None or current in known:
         return False
-    if current.partition(_SINCE)[2] in known:
+    if _number(current.partition(_SINCE)[2]) in map(_number, known):
         return True
     raise InvalidConfig(
         f"the database was written by a newer version: its schema is {current}, "
@@ -41,3 +41,7 @@ def _is_newer(connection: Connection, scripts: ScriptDirectory) -> bool:
         where=location(connection.engine.url),
         hint="install that newer version here, or point database_url to another database",
     )
+
+
+def _number(revision: str) -> str:
+    return revision.partition(_SINCE)[0]

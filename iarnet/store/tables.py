@@ -15,7 +15,7 @@ from sqlalchemy import (
 
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Event, Revision, Settings
-from iarnet.models.change import Failure, Progress
+from iarnet.models.change import ChangeRequest, Failure, Progress
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Plan
@@ -79,6 +79,7 @@ deployments = Table(
     Column("started_at", Moment, nullable=False),
     Column("finished_at", Moment),
     Column("trace", Text, nullable=False, server_default=text("''")),
+    Column("request", Document(ChangeRequest)),
     UniqueConstraint("app", "number"),
 )
 

@@ -6,8 +6,10 @@ from typing import Any
 import httpx
 import pytest
 
+from tests.e2e.busybox import SERVE, application, server
 from tests.e2e.engine import left
 from tests.e2e.harness import NodeProcess, until
+from tests.e2e.refusing import refused
 from tests.e2e.repository import Repository, repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -243,3 +245,24 @@ def _until_ended(running: NodeProcess, app: str, status: str) -> None:
 def _status(running: NodeProcess, workflow_id: str) -> str:
     answer = running.temporal("workflow", "describe", "--workflow-id", workflow_id, "-o", "json").json
     return str(answer["workflowExecutionInfo"]["status"])
+
+
+def test_what_is_advised_after_a_failure_changes_nothing_else(running: NodeProcess, repositories: Path) -> None:
+    def version() -> str:
+        return httpx.get(running.address("advice")).text.strip()
+
+    serves = SERVE.replace("echo ok", "test -z $BREAK && echo first")
+    source = application(repositories / "advice", server(command=serves, volumes="['data:/data']"))
+    running.ok("deploy", source.url, "--name", "advice")
+    source.replace("iarnet.yaml", "first", "second").commit()
+    assert running.cli("deploy", "advice", "--set", "web.env.BREAK=1").code != 0
+    assert running.cli("fork", "advice", "--set", "web.env.BREAK=2").code != 0
+    assert version() == "first", "a fork is undone like the deployment that it tries again"
+
+    assert running.cli("fork", "advice", "--set", "web.env.BREAK=3", "--on-failure", "hold").code != 0
+    running.ok("rollback", "advice")
+    assert version() == "first"
+
+    hint = refused(running, "scale", "advice", "web=2", code="InvalidComponent", status=3)["hint"]
+    running.ok(*hint.split("`")[1].split()[1:])
+    assert version() == "first", "the commit that was rolled back stays so"

@@ -51,6 +51,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.memory import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.base import Store
+from tests.contract.store import values
 from tests.stores import new_store
 
 TOKEN = "correct-horse"
@@ -347,7 +348,10 @@ async def ended(temporal: Client) -> None:
 async def shop(node: Node) -> Node:
     """An app that was deployed once."""
     await node.store.apps.create("shop", GitSource(url=URL))
-    begun = await node.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="old"))
+    asked = ChangeRequest(app="shop", revision=1)
+    begun = await node.store.facts.begin(
+        Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=asked)
+    )
     for number in (1, 2):
         await node.store.facts.save_revision(
             Revision(
@@ -495,7 +499,7 @@ async def test_cancelling_ends_the_change(shop: Node) -> None:
             "fork",
             {"secrets": {"web.env.KEY": "shop/key"}},
             "DeployApp",
-            {"cause": "fork", "fetch": False, "secrets": {"web.env.KEY": "shop/key"}, "on_failure": "hold"},
+            {"cause": "fork", "fetch": False, "secrets": {"web.env.KEY": "shop/key"}, "revision": 1},
         ),
         ("rollback", {}, "DeployApp", {"cause": "rollback", "fetch": False, "revision": 1}),
         ("rollback", {"revision": 2}, "DeployApp", {"cause": "rollback", "fetch": False, "revision": 2}),
@@ -542,6 +546,10 @@ async def test_restarting_tells_the_watch(shop: Node) -> None:
     refused = await shop.post(f"{V1}/apps/shop/restart", status=409)
     assert refused["code"] == "Conflict"
     watch = await shop.temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=QUEUE)
+    refused = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"}, status=409)
+    assert refused["detail"] == "web of shop does not run"
+    await shop.store.instances.intend(values.spec(), "memory")
+    await shop.store.instances.record(await shop.memory.deploy(values.spec()))
     run = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"})
     assert run["workflow_id"] == "watch.shop"
     assert await watch.result() == ["web"]

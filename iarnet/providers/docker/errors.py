@@ -24,11 +24,12 @@ _CANT_RUN = ("unable to find user", "OCI runtime create failed", "executable fil
 _UNFINISHED = "id already in use"
 _NO_ADDRESS = "no available IPv4 addresses"
 _NO_SPACE = "no space left on device"
+_ELSEWHERE = "start Docker, or say where it listens: in the provider's URL, or in `docker.host` for this machine's"
 _CONNECTION_HINTS = (
     ("permission denied", "give this user access to the engine's socket (group `docker`)"),
-    ("no such file", "start Docker, or set `docker_host` to where it listens"),
-    ("filenotfounderror", "start Docker, or set `docker_host` to where it listens"),
-    ("connection refused", "start Docker, or set `docker_host` to where it listens"),
+    ("no such file", _ELSEWHERE),
+    ("filenotfounderror", _ELSEWHERE),
+    ("connection refused", _ELSEWHERE),
     ("certificate", "check the CA and client certificates given for this provider, and the host name in its URL"),
     ("ssl", "check the CA and client certificates given for this provider"),
     ("name or service not known", "check the host name in the provider's URL"),

@@ -7,7 +7,7 @@ import pytest
 from iarnet.errors import AlreadyExists, Conflict, NotFound, StaleEpoch
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.app import Event
-from iarnet.models.change import ComponentProgress, Failure, Progress
+from iarnet.models.change import ChangeRequest, ComponentProgress, Failure, Progress
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.source import GitSource
 from iarnet.store.open import open_store
@@ -49,6 +49,13 @@ async def test_beginning_raises_the_epoch_and_says_what_happens(store: SqlStore,
     app = await store.apps.get("shop")
     assert (app.epoch, app.status) == (2, status)
     assert (await store.facts.deployment("shop.1")).status == "succeeded"
+
+
+async def test_what_was_asked_for_is_kept(store: SqlStore) -> None:
+    asked = ChangeRequest(app="shop", cause="scale", revision=2, settings={"web.replicas": "3"})
+    unsaid = await store.facts.begin(begin(git=GIT))
+    said = await store.facts.begin(begin(request=asked))
+    assert [await store.facts.request(id) for id in (unsaid.id, said.id, "shop.9")] == [None, asked, None]
 
 
 async def test_what_was_stopped_has_nothing_to_go_back_to(store: SqlStore) -> None:

@@ -21,7 +21,7 @@ from iarnet.analysers.built_in import BuiltIn
 from iarnet.analysis.corrections import apply_corrections
 from iarnet.analysis.engine import analyze
 from iarnet.builds.absent import AbsentBuilder
-from iarnet.errors import NoRoom, ProviderUnavailable
+from iarnet.errors import InvalidInput, MissingSetting, NoRoom, ProviderUnavailable
 from iarnet.gateway.direct import Direct
 from iarnet.models.app import AppStatus, Settings
 from iarnet.models.change import (
@@ -47,7 +47,7 @@ from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore
 from tests.e2e.busybox import application, described, worker
-from tests.e2e.repository import Repository
+from tests.e2e.repository import Repository, repository
 from tests.stores import new_store
 from workers.gateways import NodeGateways
 from workers.monitor import ProviderMonitor
@@ -251,6 +251,63 @@ async def test_a_watch_asks_for_what_ran(world: World, tmp_path: Path, cause: Ca
     assert await world.asked_for(cause) == ("DeployApp", 1)
 
 
+async def test_where_nothing_ever_came_up_a_watch_asks_for_what_was_tried(world: World, tmp_path: Path) -> None:
+    await world.see(one="active")
+    source = application(tmp_path / "repository", worker("web"))
+    await world.bring(source)
+    await world.plan(await world.begin(ChangeRequest(app="shop")))
+    source.write("iarnet.yaml", described(worker("newer"))).commit()
+    await world.bring(source)
+    assert await world.asked_for("heal") == ("DeployApp", 1)
+    moved = await world.plan(await world.begin(ChangeRequest(app="shop", cause="migrate")))
+    assert {op.component for op in moved.operations} == {"web"}
+
+
+async def test_what_a_deployment_has_left_out_nobody_else_brings(world: World, tmp_path: Path) -> None:
+    """`api` has changed, `old` is gone and `new` has come."""
+
+    async def operations(**asked: Any) -> list[tuple[str, str]]:
+        plan = await world.plan(await world.begin(ChangeRequest(app="shop", **asked)))
+        return [(op.kind, op.component) for op in plan.operations if op.component]
+
+    await world.see(one="active")
+    source = application(tmp_path / "repository", worker("api"), worker("old"))
+    await world.bring(source)
+    await world.carry_out(ChangeRequest(app="shop"))
+    source.write("iarnet.yaml", described(worker("api", "sleep 2"), worker("web"), worker("new"))).commit()
+    await world.bring(source)
+    part = (await world.carry_out(ChangeRequest(app="shop", components=("web",)))).revision
+    first, second = [await world.store.facts.revision("shop", number) for number in (1, part)]
+    assert first
+    assert second
+    assert [second.tree_of(name) for name in ("api", "old", "web")] == [first.tree, first.tree, second.tree]
+
+    assert await operations(cause="heal", revision=part) == []
+    for name in ("web", "api", "old", "new"):
+        more = {f"{name}.replicas": "1" if name == "new" else "2"}
+        assert await operations(cause="scale", revision=part, settings=more) == [("deploy", name)]
+    await world.store.apps.set_settings("shop", Settings())
+    assert {*await operations()} == {("deploy", "api"), ("deploy", "new"), ("remove", "api"), ("remove", "old")}
+
+
+async def test_data_stays_where_it_is_whatever_was_tried_in_vain(world: World, tmp_path: Path) -> None:
+    async def planned(*components: tuple[str, str], **asked: Any) -> Plan:
+        source.write("iarnet.yaml", described(*components)).commit()
+        await world.bring(source)
+        return await world.plan(await world.begin(ChangeRequest(app="shop", **asked)))
+
+    await world.see(one="active")
+    source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"))
+    await world.bring(source)
+    await world.carry_out(ChangeRequest(app="shop"))
+    await planned(worker("mistake"))
+    renamed = worker("store", volumes="['data:/data']")
+    plan = await planned(renamed)
+    assert [v.of for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    with pytest.raises(InvalidInput, match="store takes over the data of db"):
+        await planned(renamed, components=("store",))
+
+
 @pytest.mark.parametrize("asked", ["heal", "recover", "migrate"])
 @pytest.mark.parametrize(("lost", "told"), [("stop", []), ("delete", ["deletion.lost"])])
 async def test_what_was_to_end_is_not_brought_back_when_its_change_is_lost(
@@ -393,3 +450,15 @@ async def test_the_end_is_recorded_of_a_change_whose_app_went_with_its_import(wo
     outcome = Outcome(deployment=begun, kind="deploy", status="failed", progress=Progress(app="gone"))
     await world.run(world.recording.finish_change, outcome)
     assert (await world.store.facts.deployment(begun.id)).status == "failed"
+
+
+async def test_what_is_missing_may_be_given_one_by_one(world: World, tmp_path: Path) -> None:
+    await world.see(one="active")
+    needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
+    await world.bring(repository(tmp_path / "repository", compose_DOT_yaml=needs))
+    with pytest.raises(MissingSetting) as refused:
+        await world.carry_out(ChangeRequest(app="shop"))
+    assert "--set web.env.A=VALUE --set web.env.B=VALUE" in refused.value.hint
+    with pytest.raises(MissingSetting, match="web needs B,"):
+        await world.carry_out(ChangeRequest(app="shop", settings={"web.env.A": "1"}))
+    assert (await world.carry_out(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations

@@ -1,28 +1,80 @@
-"""Which state `retry` reaches for, by what was tried before it."""
+"""Which state `retry` and `fork` reach for, by what was tried before them."""
+
+from typing import Any
 
 import pytest
 
-from api.routes.changes import _retried
+from api.routes.changes import _previous, _tried
 from api.services import Services
-from iarnet.models.change import Begin, Progress
+from iarnet.models.change import Begin, ChangeRequest, DeploymentStatus, Progress
+from iarnet.planning.again import again
+
+SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
+
+
+def request(**values: Any) -> ChangeRequest:
+    return ChangeRequest(app="shop", **values)
+
+
+async def ended(
+    shop: Services, asked: ChangeRequest, status: DeploymentStatus, reached: int, *, kept: bool = True
+) -> None:
+    facts = shop.store.facts
+    run_id = f"{len(await facts.deployments('shop'))}"
+    begin = Begin(
+        app="shop", cause=asked.cause, workflow_id="change.shop", run_id=run_id, request=asked if kept else None
+    )
+    begun = await facts.begin(begin)
+    await facts.finish(begun.id, status, Progress(app="shop", deployment_id=begun.id, revision=reached), None)
 
 
 @pytest.mark.parametrize(
-    ("tried", "wanted"),
-    [
-        (["deploy"], None),
-        (["fork", "retry"], None),
-        (["start"], 2),
-        (["deploy", "scale", "retry", "retry"], 2),
-        (["scale", "deploy", "retry"], None),
-    ],
+    ("first", "wanted"),
+    [({}, None), ({"cause": "start", "revision": 2}, 2), (SCALE, 2), ({"cause": "migrate"}, 2)],
 )
-async def test_only_who_wanted_newer_code_gets_it(shop: Services, tried: list[str], wanted: int | None) -> None:
-    facts = shop.store.facts
-    for number, cause in enumerate(tried):
-        begun = await facts.begin(
-            Begin.model_validate({"app": "shop", "cause": cause, "workflow_id": "change.shop", "run_id": f"{number}"})
-        )
-        progress = Progress(app="shop", deployment_id=begun.id, revision=2)
-        await facts.finish(begun.id, "failed", progress, None)
-    assert await _retried(shop.store, "shop") == wanted
+async def test_only_who_wanted_newer_code_gets_it(shop: Services, first: dict[str, Any], wanted: int | None) -> None:
+    """Also where it was refused before there was a plan, and whatever is mended meanwhile."""
+    asked = request(**first)
+    for cause in ("retry", "fork", "retry"):
+        await ended(shop, asked, "failed", 0)
+        await ended(shop, request(cause="heal", revision=1), "succeeded", 1)
+        before = await _tried(shop.store, "shop")
+        assert before
+        asked = again(before, request(cause=cause))
+        assert asked.revision == wanted
+
+
+@pytest.mark.parametrize(("cause", "wanted"), [("deploy", None), ("fork", None), ("start", 1), ("rollback", 1)])
+async def test_of_older_versions_the_cause_tells(shop: Services, cause: str, wanted: int | None) -> None:
+    await ended(shop, request(cause=cause), "failed", 1, kept=False)
+    assert await _tried(shop.store, "shop") == request(cause=cause, revision=wanted)
+
+
+def test_a_scaling_is_tried_again_with_its_numbers_unless_others_are_given() -> None:
+    before = request(**SCALE)
+    assert again(before, request(cause="retry")).settings == {"web.replicas": "8"}
+    assert again(before, request(cause="fork", settings={"web.replicas": "3"})).settings == {"web.replicas": "3"}
+    assert again(request(settings={"web.typo": "1"}), request(cause="retry")).settings == {}
+
+
+def test_what_was_left_out_stays_so_unless_something_of_it_is_set() -> None:
+    before, fork = request(components=("web",)), request(cause="fork", secrets={"api.env.KEY": "key"})
+    assert again(before, request(cause="retry")).components == ("web",)
+    assert again(before, fork).components == ("web", "api")
+    assert again(request(), fork).components == ()
+
+
+def test_on_failure_it_does_as_before_unless_told() -> None:
+    before = request(on_failure="hold")
+    assert again(before, request(cause="retry")).on_failure == "hold"
+    assert again(before, request(cause="retry", on_failure="rollback")).on_failure == "rollback"
+
+
+@pytest.mark.parametrize(("status", "wanted"), [("failed", 2), ("rolled-back", 1)])
+async def test_behind_what_has_failed_and_stays_lies_what_ran(
+    shop: Services, status: DeploymentStatus, wanted: int
+) -> None:
+    for revision in (1, 2):
+        await ended(shop, request(), "succeeded", revision)
+    await ended(shop, request(), status, 3)
+    assert await _previous(shop.store, await shop.store.apps.get("shop")) == wanted

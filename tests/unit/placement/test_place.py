@@ -60,6 +60,17 @@ def test_who_asks_for_too_much_is_named_with_what_would_fit() -> None:
     assert "`iarnet fork shop --set web.memory=128Mi`" in error.value.hint
 
 
+@pytest.mark.parametrize(
+    ("asked", "less"),
+    [({"cpu_millis": 64_000}, "cpu="), ({"gpu_millis": 1000}, "gpu=0"), ({"storage_bytes": 2**60}, "storage=1Gi")],
+)
+def test_less_is_advised_of_what_is_lacking(asked: dict[str, int], less: str) -> None:
+    greedy = Demand(component="web", resources=Resources(**asked))
+    with pytest.raises(NoRoom) as error:
+        place([[demand("postgres"), greedy]], [provider("p", 1000 * MIB)], app="shop")
+    assert f"`iarnet fork shop --set web.{less}" in error.value.hint
+
+
 def test_what_is_connected_stays_together() -> None:
     states = [provider("p", 250 * MIB), provider("q", 400 * MIB)]
     placement = place([[demand("a"), demand("b"), demand("c")]], states)
