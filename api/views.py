@@ -82,10 +82,12 @@ class AppView(Value):
 
 @dataclass(frozen=True, kw_only=True)
 class Known:
-    """Everything that the store knows of one app."""
+    """Everything that the store knows of one app. `beside`: the components that are there although its revision has
+    none of that name, as a change is under way or has failed."""
 
     app: App
     revision: Revision | None
+    beside: tuple[Component, ...] = ()
     analysis: Analysis | None
     deployment: Deployment | None
     instances: list[Instance]
@@ -109,15 +111,25 @@ async def views(store: Store) -> list[AppView]:
 
 async def known(store: Store, app: App, where: dict[str, str]) -> Known:
     deployments = await store.facts.deployments(app.name, limit=1)
+    revision = await current_revision(store, app)
+    instances = [i for i in await store.instances.list(app=app.name) if i.state != "removed"]
     return Known(
         app=app,
-        revision=await current_revision(store, app),
+        revision=revision,
+        beside=await _beside(store, revision, instances) if revision else (),
         analysis=await newest_analysis(store, app.name),
         deployment=deployments[0] if deployments else None,
-        instances=[i for i in await store.instances.list(app=app.name) if i.state != "removed"],
+        instances=instances,
         services=await store.traffic.services(app.name),
         hosts=where,
     )
+
+
+async def _beside(store: Store, revision: Revision, instances: Iterable[Instance]) -> tuple[Component, ...]:
+    known = {component.name for component in revision.components}
+    made_by = {i.component: i.revision for i in instances if i.component not in known}
+    revisions = {name: await store.facts.revision(revision.app, number) for name, number in made_by.items()}
+    return tuple(found for name, each in revisions.items() if each and (found := each.component(name)))
 
 
 async def current_revision(store: Store, app: App) -> Revision | None:
@@ -138,10 +150,11 @@ def hosts(states: Iterable[ProviderState]) -> dict[str, str]:
 
 def compose(known: Known) -> AppView:
     source = known.revision or known.analysis
-    components = tuple(_component(known, c) for c in source.components) if source else ()
+    own = tuple(_component(known, c) for c in source.components) if source else ()
+    components = (*own, *(_component(known, c) for c in known.beside))
     return AppView(
         **known.app.model_dump(include={"name", "title", "commit", "revision", "created_at", "updated_at"}),
-        status=_status(known.app, components),
+        status=_status(known.app, own),
         git=known.app.git,
         components=components,
         edges=source.edges if source else (),

@@ -14,6 +14,7 @@ from iarnet.models.app import Settings
 from iarnet.models.change import Begin, ComponentProgress, Failure, Progress
 from iarnet.models.component import EnvVar
 from iarnet.models.provider import ProviderRegistration
+from tests.contract.store.values import spec
 from tests.unit.api.conftest import GIT
 
 pytestmark = pytest.mark.usefixtures("shop")
@@ -28,6 +29,23 @@ async def test_an_app_says_what_runs_and_where_it_answers(client: httpx.AsyncCli
     assert found["deployment"]["status"] == "succeeded"
     assert (found["revision"], found["status"], found["commit"]) == (2, "running", "c" * 40)
     assert (await client.get(f"{V1}/apps")).json()["apps"] == [found]
+
+
+async def test_what_a_failed_change_has_brought_is_shown(client: httpx.AsyncClient, shop: Services) -> None:
+    runs = await shop.store.facts.revision("shop", 2)
+    assert runs
+    mail = runs.components[0].model_copy(update={"name": "mail"})
+    await shop.store.facts.save_revision(runs.model_copy(update={"number": 3, "components": (mail,)}))
+    held = spec(name="iarnet-shop-mail-r3-0", component="mail", revision=3, owner="here", epoch=2, ports=())
+    await shop.store.instances.intend(held, "memory")
+    await shop.store.instances.record(await shop.providers.get("memory").deploy(held))
+    found = (await client.get(f"{V1}/apps/shop")).json()
+    assert {c["name"]: c["state"] for c in found["components"]} == {
+        "web": "running",
+        "db": "failed",
+        "mail": "running",
+    }
+    assert (await client.get(f"{V1}/apps/shop/logs", params={"component": "mail"})).status_code == 200
 
 
 @dataclass(frozen=True)
