@@ -14,7 +14,7 @@ from iarnet.models.source import Source
 from iarnet.models.work import Prepare
 from iarnet.planning.desired import check, qualify, written
 from iarnet.planning.graph import closure, order
-from iarnet.planning.partial import partial
+from iarnet.planning.partial import partial, refuse_all_but_size
 from iarnet.planning.volumes import with_data_kept
 from iarnet.secrets.base import Secrets
 from iarnet.sources.base import Sources, Tree
@@ -105,6 +105,7 @@ class Revising:
 
     async def _varied(self, app: App, old: Revision, request: ChangeRequest) -> Revision:
         """Only what is asked changes: what else was set, or imported, since then waits for a deployment."""
+        refuse_all_but_size(old, request)
         settings = _merged(old.settings, request)
         new = await self._made(app, old.commit, _of(settings, lambda name: name not in old.left_out), old)
         if not old.left_out:
@@ -166,12 +167,22 @@ class Revising:
             commit=source.commit,
             tree=source.tree,
             subdir=source.git.subdir,
-            components=with_data_kept(components, before.components if before else ()),
+            components=with_data_kept(components, await self._holders(before, components) if before else ()),
             edges=corrected.edges,
             images=await self._images(app, source, components),
             settings=settings,
             created_at=self._clock(),
         )
+
+    async def _holders(self, runs: Revision, components: Sequence[Component]) -> Sequence[Component]:
+        """Who has data by now. One that comes back has again what it had taken over from another."""
+        back = {c.name for c in components if c.volumes and not runs.component(c.name)}
+        if not back:
+            return runs.components
+        alive, revisions = await self._store.facts.alive(runs.app), await self._store.facts.revisions(runs.app)
+        last = {c.name: c for each in reversed(revisions) if each.number in alive for c in each.components}
+        heirs = (c for c in last.values() if c.name in back and any(volume.of for volume in c.volumes))
+        return (*runs.components, *heirs)
 
     async def _analysed(self, app: App, commit: str) -> tuple[Source, Analysis]:
         source = await self._store.facts.source(app.name, commit)

@@ -151,7 +151,8 @@ def hosts(states: Iterable[ProviderState]) -> dict[str, str]:
 def compose(known: Known) -> AppView:
     source = known.revision or known.analysis
     own = tuple(_component(known, c) for c in source.components) if source else ()
-    components = (*own, *(_component(known, c) for c in known.beside))
+    others = {c.name: c for c in (*_awaited(known), *known.beside)}
+    components = (*own, *(_component(known, c) for c in others.values()))
     return AppView(
         **known.app.model_dump(include={"name", "title", "commit", "revision", "created_at", "updated_at"}),
         status=_status(known.app, own),
@@ -162,6 +163,13 @@ def compose(known: Known) -> AppView:
         deployment=known.deployment,
         warnings=known.analysis.warnings if known.analysis else (),
     )
+
+
+def _awaited(known: Known) -> list[Component]:
+    """Those that were left out of a deployment, and never ran."""
+    if not (known.revision and known.analysis):
+        return []
+    return [c for c in known.analysis.components if known.revision.left_out.get(c.name) == ""]
 
 
 def _status(app: App, components: Iterable[ComponentView]) -> AppStatus:

@@ -252,8 +252,9 @@ class Change:
         if self._execution is None:
             return False
         each = attrgetter("instance" if workflow.patched(_EACH_REPLICA) else "component")
-        last = {each(op): well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
-        return bool(self._execution.plan.kept) or any(last.values())
+        last = {each(kept): True for kept in self._execution.plan.kept}
+        last |= {each(op): well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
+        return any(last.values())
 
     async def _finish(
         self, deployment: Deployment, status: DeploymentStatus, failure: Failure | None, duration_s: float

@@ -1,5 +1,7 @@
 """Changes of an application: each is a workflow, each answer says where to follow it."""
 
+from collections.abc import Iterable, Iterator
+
 from fastapi import APIRouter, Response
 
 from api.bodies import (
@@ -28,7 +30,7 @@ from iarnet.errors import (
 )
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
-from iarnet.models.change import ChangeRequest, RestartRequest
+from iarnet.models.change import ChangeRequest, Deployment, RestartRequest
 from iarnet.models.plan import Plan
 from iarnet.planning.again import again
 from iarnet.store.base import Store
@@ -37,6 +39,7 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
 CHANGE = refusals(NotFound, ChangeInProgress, Missing)
 _OF_THE_WATCH = ("heal", "recover", "migrate")
+_MISTAKES = ("InvalidInput", "InvalidComponent")
 
 
 @router.post(
@@ -191,12 +194,11 @@ async def cancel(app: AppName, given: Given, start: Start, response: Response) -
 
 
 async def _tried(store: Store, app: str) -> ChangeRequest | None:
-    """What was asked for last; what the watch has mended since does not count."""
+    """What was asked for last."""
     changes = await store.facts.deployments(app)
-    counted = [c for c in changes if c.cause not in _OF_THE_WATCH or c.status != "succeeded"] or changes
-    if not counted:
+    if not changes:
         return None
-    last = counted[0]
+    last = next(_counted(changes), changes[0])
     asked = await store.facts.request(last.id)
     if asked and last.cause != "migrate":
         return asked
@@ -204,6 +206,17 @@ async def _tried(store: Store, app: str) -> ChangeRequest | None:
     stays = last.revision or await _last_run(store, app)
     revision = None if last.cause in ("deploy", "retry", "fork") else stays
     return ChangeRequest(app=app, cause=last.cause, revision=revision)
+
+
+def _counted(newest_first: Iterable[Deployment]) -> Iterator[Deployment]:
+    """Not what the watch has mended, at once or later, nor a fork with a mistake in it."""
+    mended = False
+    for change in newest_first:
+        by_watch = change.cause in _OF_THE_WATCH
+        mended |= by_watch and change.status == "succeeded"
+        mistaken = change.cause == "fork" and change.failure and change.failure.code in _MISTAKES
+        if not (by_watch and mended) and not mistaken:
+            yield change
 
 
 async def _deployed(store: Store, app: str) -> Revision:

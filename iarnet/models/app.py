@@ -44,7 +44,7 @@ class Revision(Value):
     """An immutable desired state. `number` starts at 1; `images` maps component to image.
 
     `subdir` is the folder of `tree` that is the application. `left_out`: the components that its deployment was not
-    of, each with the tree that it is made from instead.
+    of, each with the tree that it is made from instead; with none, one that it has not.
     """
 
     app: AppName

@@ -17,6 +17,7 @@ from activities.recording import Recording
 from activities.revising import Revising
 from activities.sourcing import Sourcing
 from activities.watching import Watching
+from api.views import compose, known
 from iarnet.analysers.built_in import BuiltIn
 from iarnet.analysis.corrections import apply_corrections
 from iarnet.analysis.engine import analyze
@@ -283,9 +284,18 @@ async def test_what_a_deployment_has_left_out_nobody_else_brings(world: World, t
     assert [second.tree_of(name) for name in ("api", "old", "web")] == [first.tree, first.tree, second.tree]
 
     assert await operations(cause="heal", revision=part) == []
-    for name in ("web", "api", "old", "new"):
-        more = {f"{name}.replicas": "1" if name == "new" else "2"}
+    for name in ("web", "api", "old"):
+        more = {f"{name}.replicas": "2"}
         assert await operations(cause="scale", revision=part, settings=more) == [("deploy", name)]
+    for key, value in (("new.replicas", "1"), ("api.image", "other"), ("api.replicas", "")):
+        with pytest.raises(InvalidInput, match="was left out"):
+            await operations(cause="fork", revision=part, settings={key: value})
+    assert [c.name for c in compose(await known(world.store, await world.store.apps.get("shop"), {})).components] == [
+        "api",
+        "web",
+        "old",
+        "new",
+    ]
     await world.store.apps.set_settings("shop", Settings())
     assert {*await operations()} == {("deploy", "api"), ("deploy", "new"), ("remove", "api"), ("remove", "old")}
 
@@ -306,6 +316,21 @@ async def test_data_stays_where_it_is_whatever_was_tried_in_vain(world: World, t
     assert [v.of for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
     with pytest.raises(InvalidInput, match="store takes over the data of db"):
         await planned(renamed, components=("store",))
+
+
+async def test_who_comes_back_has_the_data_that_it_had_taken_over(world: World, tmp_path: Path) -> None:
+    await world.see(one="active")
+    source = application(tmp_path / "repository", worker("web"))
+    for names in ((), ("db",), ("store",), (), ("store",)):
+        holders = (worker(name, volumes="['data:/data']") for name in names)
+        source.write("iarnet.yaml", described(worker("web"), *holders)).commit()
+        await world.bring(source)
+        asked = await world.begin(ChangeRequest(app="shop"))
+        plan = await world.plan(asked)
+        progress = Progress(app="shop", revision=plan.revision)
+        outcome = Outcome(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
+        await world.run(world.recording.finish_change, outcome)
+    assert [v.of for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
 
 
 @pytest.mark.parametrize("asked", ["heal", "recover", "migrate"])

@@ -6,7 +6,7 @@ import pytest
 
 from api.routes.changes import _previous, _tried
 from api.services import Services
-from iarnet.models.change import Begin, ChangeRequest, DeploymentStatus, Progress
+from iarnet.models.change import Begin, ChangeRequest, DeploymentStatus, Failure, Progress
 from iarnet.planning.again import again
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
@@ -30,13 +30,14 @@ async def ended(
 
 @pytest.mark.parametrize(
     ("first", "wanted"),
-    [({}, None), ({"cause": "start", "revision": 2}, 2), (SCALE, 2), ({"cause": "migrate"}, 2)],
+    [({}, None), ({"cause": "start", "revision": 2}, 2), (SCALE, 2)],
 )
 async def test_only_who_wanted_newer_code_gets_it(shop: Services, first: dict[str, Any], wanted: int | None) -> None:
     """Also where it was refused before there was a plan, and whatever is mended meanwhile."""
     asked = request(**first)
     for cause in ("retry", "fork", "retry"):
         await ended(shop, asked, "failed", 0)
+        await ended(shop, request(cause="heal", revision=1), "failed", 1)
         await ended(shop, request(cause="heal", revision=1), "succeeded", 1)
         before = await _tried(shop.store, "shop")
         assert before
@@ -48,6 +49,20 @@ async def test_only_who_wanted_newer_code_gets_it(shop: Services, first: dict[st
 async def test_of_older_versions_the_cause_tells(shop: Services, cause: str, wanted: int | None) -> None:
     await ended(shop, request(cause=cause), "failed", 1, kept=False)
     assert await _tried(shop.store, "shop") == request(cause=cause, revision=wanted)
+
+
+async def test_a_move_that_has_failed_is_tried_again_with_what_ran(shop: Services) -> None:
+    await ended(shop, request(cause="migrate"), "failed", 0)
+    assert await _tried(shop.store, "shop") == request(cause="migrate", revision=2)
+
+
+async def test_a_fork_with_a_mistake_is_not_what_is_tried_again(shop: Services) -> None:
+    await ended(shop, request(**SCALE), "failed", 0)
+    mistyped = again(request(**SCALE), request(cause="fork", settings={"wbe.replicas": "2"}))
+    begin = Begin(app="shop", cause="fork", workflow_id="change.shop", run_id="mistyped", request=mistyped)
+    begun, why = await shop.store.facts.begin(begin), Failure(code="InvalidInput", message="there is no wbe")
+    await shop.store.facts.finish(begun.id, "failed", Progress(app="shop"), why)
+    assert await _tried(shop.store, "shop") == request(**SCALE)
 
 
 def test_a_scaling_is_tried_again_with_its_numbers_unless_others_are_given() -> None:
