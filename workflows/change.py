@@ -31,6 +31,7 @@ from iarnet.models.change import (
 )
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.work import ChangeKind, Hold, Outcome, Prepare
+from iarnet.planning.again import remembered
 from workflows.attributes import found_by
 from workflows.ending import stop_if_cancelled, undisturbed, was_cancelled
 from workflows.execution import Execution
@@ -79,7 +80,7 @@ class Change:
                 workflow_id=info.workflow_id,
                 run_id=info.run_id,
                 git=self._request.git,
-                request=self._request,
+                request=remembered(self._request),
             ),
             **LOCAL,
         )

@@ -61,7 +61,7 @@ class World:
     @activity.defn
     async def begin_change(self, begin: Begin) -> Deployment:
         await self._do("begin")
-        fields = begin.model_dump(exclude={"git", "node"})
+        fields = begin.model_dump(exclude={"git", "node", "request"})
         return Deployment(id=f"{begin.app}.1", number=1, epoch=1, node=NODE, started_at=datetime.now(UTC), **fields)
 
     @activity.defn

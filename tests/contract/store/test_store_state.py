@@ -260,7 +260,7 @@ class StoreMachine(RuleBasedStateMachine):
             epoch=app.epoch + 1,
             previous_revision=_way_back(app, before),
             started_at=self.clock.now,
-            **begin.model_dump(exclude={"git"}),
+            **begin.model_dump(exclude={"git", "request"}),
         )
         self.changes[begun.id] = begun
         self._change(app.name, epoch=begun.epoch, status=STATUS.get(begin.cause, "deploying"))

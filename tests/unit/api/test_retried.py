@@ -7,7 +7,7 @@ import pytest
 from api.routes.changes import _previous, _tried
 from api.services import Services
 from iarnet.models.change import Begin, ChangeRequest, DeploymentStatus, Failure, Progress
-from iarnet.planning.again import again
+from iarnet.planning.again import again, remembered
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
 
@@ -66,10 +66,10 @@ async def test_a_fork_with_a_mistake_is_not_what_is_tried_again(shop: Services) 
 
 
 def test_a_scaling_is_tried_again_with_its_numbers_unless_others_are_given() -> None:
-    before = request(**SCALE)
+    before = remembered(request(**SCALE))
     assert again(before, request(cause="retry")).settings == {"web.replicas": "8"}
     assert again(before, request(cause="fork", settings={"web.replicas": "3"})).settings == {"web.replicas": "3"}
-    assert again(request(settings={"web.typo": "1"}), request(cause="retry")).settings == {}
+    assert again(remembered(request(settings={"web.typo": "1"})), request(cause="retry")).settings == {}
 
 
 def test_what_was_left_out_stays_so_unless_something_of_it_is_set() -> None:
