@@ -14,7 +14,7 @@ from temporalio.client import Client
 
 from bench.world import cpu_s
 from iarnet.config import Settings
-from iarnet.config_sections import DockerSettings, GatewaySettings, Git, Temporal
+from iarnet.config_sections import DockerSettings, GatewaySettings, Git, Logging, Temporal
 from iarnet.providers.memory import MemoryProvider
 from workers.node import running
 
@@ -92,6 +92,7 @@ async def inside(folder: Path, temporal: Temporal = _OWN, **given: Any) -> Async
         docker=DockerSettings(host="none"),
         gateway=GatewaySettings(enabled=False),
         git=Git(allow_file=True),
+        logging=Logging(output=str(folder / "node.log")),
         **given,
     )
     provider = MemoryProvider("memory", home=NODE, pause=calls.note)
