@@ -24,8 +24,8 @@ machine-down: ## end the Docker engine that `make machine` started
 check: venv ## linters, types, import rules, dependencies
 	@$(PYTHON) setup/verify.py check
 
-protos: venv ## make iarnet/rpc anew from its .proto files
-	@.venv/bin/python -m grpc_tools.protoc -I. --python_out=. --pyi_out=. iarnet/rpc/*.proto
+protos: venv ## regenerate iarnet/rpc from proto/
+	@.venv/bin/python -m grpc_tools.protoc -I iarnet/rpc=proto --python_out=. --pyi_out=. proto/*.proto
 
 test: ## set up, check, and run all tests (ARGS="-k word")
 	@$(PYTHON) setup/verify.py test $(ARGS)

@@ -81,8 +81,15 @@ def test_documented_fields_have_their_documented_numbers_and_others_follow() -> 
 
 
 def test_what_is_committed_is_what_the_compiler_makes(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "grpc_tools.protoc", "-I.", f"--python_out={tmp_path}", f"--pyi_out={tmp_path}"]
-    subprocess.run([*command, "iarnet/rpc/analysis.proto"], cwd=ROOT, check=True)
+    command = [
+        sys.executable,
+        "-m",
+        "grpc_tools.protoc",
+        "-Iiarnet/rpc=proto",
+        f"--python_out={tmp_path}",
+        f"--pyi_out={tmp_path}",
+    ]
+    subprocess.run([*command, "proto/analysis.proto"], cwd=ROOT, check=True)
     for made in (tmp_path / "iarnet" / "rpc").iterdir():
         assert made.read_text() == (ROOT / "iarnet" / "rpc" / made.name).read_text(), "run `make protos`"
 
