@@ -2,7 +2,7 @@
 PYTHON ?= python3
 APP ?=
 ARGS ?=
-QUICKSTART = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m workers.quickstart
+QUICKSTART = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m workers.process.quickstart
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos test bench chaos fuzz up down clean
@@ -13,7 +13,7 @@ help: ## list the targets
 	@sed -n 's/^\([a-z-]*\):[^#]*## /\1|/p' $(MAKEFILE_LIST) | awk -F'|' '{ printf "make %-13s %s\n", $$1, $$2 }'
 
 venv: ## the virtual environment, from requirements.lock
-	@$(PYTHON) setup/environment.py
+	@$(PYTHON) setup/virtualenv.py
 
 machine: ## a Docker engine and base images, where they are missing
 	@$(PYTHON) setup/machine.py all

@@ -8,13 +8,12 @@ from temporalio import activity
 
 from activities.heartbeat import heartbeating
 from activities.options import builds_queue, node_queue
-from activities.ports import HostPorts
-from activities.revising import Revising, Target
-from activities.scene import Scene, look
-from iarnet import faults
+from activities.prepare.host_ports import HostPorts
+from activities.prepare.revisions import Revising, Target
+from activities.prepare.snapshot import Scene, look
 from iarnet.errors import AlreadyExists, IarnetError, NoRoom, PayloadTooLarge, ProviderUnavailable
+from iarnet.models.activity_io import Prepare
 from iarnet.models.app import Revision
-from iarnet.models.change import SelectRequest
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
@@ -22,20 +21,21 @@ from iarnet.models.lease import Lease, Place
 from iarnet.models.placement import Placement
 from iarnet.models.plan import Lasting, Operation, Plan
 from iarnet.models.provider import ProviderState
-from iarnet.models.work import Prepare
+from iarnet.models.workflow_io import SelectRequest
 from iarnet.placement.place import place
-from iarnet.planning.addresses import named
 from iarnet.planning.batches import batches
 from iarnet.planning.demands import credited, demand, leases, selected
 from iarnet.planning.desired import instance_specs
 from iarnet.planning.diff import Wanted, World, diff
+from iarnet.planning.gateway_ports import Serving, with_serving
 from iarnet.planning.graph import closure, groups
-from iarnet.planning.lasting import lasting, stranded
-from iarnet.planning.notes import handed_over, left_behind, observed, postponed, powerful, stop_first
+from iarnet.planning.irreversible import lasting, stranded
+from iarnet.planning.network_size import with_room
+from iarnet.planning.plan_notes import handed_over, left_behind, observed, postponed, powerful, stop_first
+from iarnet.planning.public_urls import named
 from iarnet.planning.pulls import with_pulls
-from iarnet.planning.room import with_room
-from iarnet.planning.serving import Serving, with_serving
 from iarnet.providers.base import Providers
+from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
 _LARGEST_PLAN = 1_500_000
@@ -263,7 +263,7 @@ class Planning:
         }
         if rooms:
             await self._store.ledger.reserve(rooms, limits)
-            faults.reached("room.reserved")
+            fault_injection.reached("room.reserved")
 
 
 def _awaited(prepare: Prepare, scene: Scene, error: NoRoom) -> IarnetError:

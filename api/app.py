@@ -7,22 +7,22 @@ from fastapi import FastAPI
 from fastapi.openapi.utils import get_openapi
 from starlette.middleware import Middleware
 
-from api import docs, errors
-from api.auth import Gate
-from api.document import precise
-from api.middleware import BodyLimit, Story
+from api import errors
+from api.context import Services
+from api.middleware.auth import Gate
+from api.middleware.request_log import BodyLimit, Story
+from api.openapi import swagger_ui
+from api.openapi.schema import precise
 from api.routes import (
-    analyses,
-    analysis,
-    application,
+    app_analysis,
     apps,
-    authority,
+    ca,
     changes,
-    commands,
     communication,
     deployments,
     domains,
     events,
+    exec,
     health,
     logs,
     metrics,
@@ -30,12 +30,12 @@ from api.routes import (
     providers,
     reconciliation,
     replay,
-    resource,
+    repository_analysis,
     runs,
     secrets,
     settings,
 )
-from api.services import Services
+from api.routes.compat import application, resource
 
 DESCRIPTION = """
 A Git URL goes in; a running application comes out.
@@ -62,9 +62,17 @@ TAGS = [
 ROUTERS = (
     *(health.router, metrics.router, resource.router, application.router),
     *(communication.documented, domains.documented),
-    *(node.router, apps.router, analysis.router, analyses.router, changes.router, deployments.router, runs.router),
-    *(events.router, logs.router, commands.router, settings.router, communication.router, domains.router),
-    *(authority.router, providers.router, reconciliation.router, secrets.router, replay.router),
+    *(
+        node.router,
+        apps.router,
+        app_analysis.router,
+        repository_analysis.router,
+        changes.router,
+        deployments.router,
+        runs.router,
+    ),
+    *(events.router, logs.router, exec.router, settings.router, communication.router, domains.router),
+    *(ca.router, providers.router, reconciliation.router, secrets.router, replay.router),
 )
 
 
@@ -86,7 +94,7 @@ def create_app(services: Services) -> FastAPI:
     app.state.services = services
     app.state.turn = asyncio.Lock()
     errors.install(app)
-    docs.install(app)
+    swagger_ui.install(app)
     for router in ROUTERS:
         # As they are: `include_router` would make each of them anew, which takes longer than the rest of a start.
         app.router.routes.extend(router.routes)

@@ -6,9 +6,9 @@ from typing import Annotated
 from fastapi import Depends, Request
 from starlette.requests import HTTPConnection
 
-from api.runs import Runs
-from api.services import Services
-from api.starter import Starter
+from api.context import Services
+from api.runs.starter import Starter
+from api.runs.status import Runs
 
 
 async def services(connection: HTTPConnection) -> Services:

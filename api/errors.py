@@ -21,7 +21,7 @@ from temporalio.exceptions import (
 )
 from temporalio.service import RPCError, RPCStatusCode
 
-from api.bodies import SecretName, SettingKey
+from api.schemas.requests import SecretName, SettingKey
 from iarnet.errors import (
     Cancelled,
     Forbidden,

@@ -10,25 +10,25 @@ import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from bench.apps import apps
-from bench.changes import changes
-from bench.deploying import deploying
-from bench.durable import durable
+from bench.crash_recovery import resuming
+from bench.deploy_time import deploying
 from bench.failures import envoy_killed, instance_killed, node_killed
-from bench.idle import idle
-from bench.many import many
+from bench.gateway_scale import apps
+from bench.idle_connections import idle
+from bench.instance_restart import restarting
+from bench.load_generator import LoadProgram, load_program
+from bench.many_apps import many
+from bench.noop_import import reimporting
 from bench.operations import operations
 from bench.options import Options
-from bench.programs import LoadProgram, load_program
-from bench.reimporting import reimporting
-from bench.replacing import replacing
+from bench.postgresql import servers
 from bench.report import Figure, table
-from bench.restarting import restarting
-from bench.resuming import resuming
-from bench.servers import servers
+from bench.rolling_update import replacing
+from bench.route_updates import changes
 from bench.throughput import throughput
-from iarnet import garbage
-from workers import temporal_log
+from bench.workflow_overhead import durable
+from iarnet.runtime import gc_tuning
+from workers.temporal import log_forwarding
 
 Row = Callable[[LoadProgram, Path, Options], Awaitable[list[Figure]]]
 
@@ -61,8 +61,8 @@ def main() -> None:
         parser.error(f"no row is called {', '.join(sorted(unknown))}; there are {', '.join(ROWS)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # as Ctrl-C, so that nothing of it stays
     # As a node does: some of them run in this process.
-    garbage.settle()
-    temporal_log.take_over()
+    gc_tuning.settle()
+    log_forwarding.take_over()
     print(asyncio.run(measure(given.rows or list(ROWS), Options(given.scale))))
 
 

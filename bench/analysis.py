@@ -16,9 +16,9 @@ from typing import Any
 
 from bench.corpora.case import Case
 from bench.corpora.commands import meaning
-from bench.corpora.composed import Count, compared, losses, withheld
-from bench.corpora.found import found
-from bench.large import large
+from bench.corpora.compose_holdout import Count, compared, losses, withheld
+from bench.corpora.discovery import found
+from bench.large_repository import large
 from bench.report import Figure, table
 from iarnet.analysis.engine import analyze
 from iarnet.errors import IarnetError, NothingToRun

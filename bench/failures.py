@@ -13,12 +13,12 @@ from typing import Any
 
 import httpx
 
+from bench.gateway_fixture import APP, COMPONENT, World, answers, envoy, free_port, service, stored, world
+from bench.load_generator import Exchange, LoadProgram, ended, exchanges
 from bench.options import Options
-from bench.programs import Exchange, LoadProgram, ended, exchanges
 from bench.report import Figure
-from bench.world import APP, COMPONENT, World, answers, envoy, free_port, service, stored, world
-from iarnet.gateway import process
-from iarnet.gateway.place import Place, place
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.paths import Place, place
 from iarnet.models.traffic import Endpoint
 from iarnet.providers.registry import LOCAL
 
@@ -180,7 +180,7 @@ async def _served(program: LoadProgram, folder: Path) -> AsyncIterator[tuple[str
         try:
             yield f"127.0.0.1:{host_port}", where
         finally:
-            await process.stop(where)
+            await local.stop(where)
         assert instances.returncode is None
 
 

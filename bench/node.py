@@ -5,9 +5,9 @@ import sys
 from contextlib import AsyncExitStack
 from pathlib import Path
 
-from bench.world import clock, secrets, settings
+from bench.gateway_fixture import clock, secrets, settings
 from iarnet.store.open import open_store
-from workers.envoy import started
+from workers.wiring.local_envoy import started
 
 
 async def run(directory: Path) -> None:

@@ -10,18 +10,18 @@ from pathlib import Path
 import psutil
 from temporalio.testing import WorkflowEnvironment
 
+from bench.gateway_fixture import cpu_s
+from bench.load_generator import LoadProgram
 from bench.options import Options
-from bench.programs import LoadProgram
 from bench.report import Figure
-from bench.world import cpu_s
-from bench.yardstick import in_sequence, working
+from bench.temporal_baseline import in_sequence, working
 from chaos.node import up
 from chaos.servers import MemoryApi, MemoryWorker
-from iarnet.config import Settings
-from iarnet.providers.memory import MemoryProvider
+from iarnet.config.settings import Settings
+from iarnet.providers.memory.provider import MemoryProvider
 from tests.e2e.busybox import SERVE, application, component
 from tests.e2e.topology import topology
-from workers.temporal_server import find
+from workers.temporal.embedded_server import find
 
 APPS = 20
 SIZES = (20, 100)

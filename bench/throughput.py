@@ -8,11 +8,11 @@ from pathlib import Path
 
 import psutil
 
+from bench.background_load import Others, quiet
+from bench.gateway_fixture import by_hand, cpu_s, world
+from bench.load_generator import Asked, LoadProgram
 from bench.options import Options
-from bench.programs import Asked, LoadProgram
-from bench.quiet import Others, quiet
 from bench.report import Figure
-from bench.world import by_hand, cpu_s, world
 
 RATE = 20_000
 _LOWER = (17_500, 15_000, 12_500, 10_000, 7_500, 5_000)

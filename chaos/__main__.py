@@ -17,8 +17,8 @@ from pathlib import Path
 from threading import Event
 
 from chaos.report import line, report
-from chaos.storm import Outcome, storm
-from chaos.storms import STORMS, WORLDS, Storm
+from chaos.runner import Outcome, storm
+from chaos.scenarios import STORMS, WORLDS, Storm
 
 REPORTS = Path(__file__).parents[1] / "docs" / "reports"
 TELL_S = 15.0

@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 from random import Random
 
+from chaos.environments import MemoryWorld, playing, with_memory
 from chaos.kills import Blow, node
 from chaos.node import CLOCK
-from chaos.worlds import MemoryWorld, playing, with_memory
 from tests.e2e.harness import NodeProcess, until
 
 _FURTHEST_S = 36 * 3600.0

@@ -13,8 +13,8 @@ from random import Random
 
 import psutil
 
+from chaos.environments import MemoryWorld, playing, with_memory
 from chaos.kills import Blow
-from chaos.worlds import MemoryWorld, playing, with_memory
 from tests.conftest import missing
 from tests.e2e.harness import NodeProcess, until
 

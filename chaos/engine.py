@@ -12,8 +12,8 @@ from random import Random
 import docker
 import requests
 
+from chaos.environments import BACK_S, DockerWorld, reaches
 from chaos.kills import Blow, node
-from chaos.worlds import BACK_S, DockerWorld, reaches
 from tests.contract.docker_engine import IMAGE, engine_url, swept
 from tests.e2e.forked import end_with_the_parent
 from tests.e2e.harness import NodeProcess, until

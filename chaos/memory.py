@@ -16,7 +16,7 @@ from iarnet.errors import IarnetError
 from iarnet.models.instance import LogLine, LogQuery
 from iarnet.models.provider import ProviderEvent, ProviderInfo
 from iarnet.providers.base import ImageSource
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 
 PROVIDER = "memory"
 

@@ -9,11 +9,12 @@ from functools import partial
 from pathlib import Path
 
 from chaos.memory import Elsewhere
-from iarnet import logs
-from iarnet.config import Settings, load_settings
+from iarnet.config.settings import Settings, load_settings
+from iarnet.observability import logging
 from iarnet.providers.base import Provider
-from workers import data_directory, mode, node, roles
-from workers.roles import Role
+from workers import node
+from workers.process import data_directory, mode, roles
+from workers.process.roles import Role
 
 WORLD = "IARNET_TEST_WORLD"
 """Where the provider is: a socket."""
@@ -30,7 +31,7 @@ def up(role: Role = "node", provider: Callable[[Settings], Provider] = elsewhere
     """Until SIGTERM. It says that it is `READY` in its log."""
     environ = dict(os.environ)
     settings = roles.settled(mode.settled(load_settings(None, environ, {}, cwd=Path.cwd()).settings, environ), role)
-    logs.configure(settings.logging)
+    logging.configure(settings.logging)
     if CLOCK in environ:
         node.clock = partial(_wrong_time, Path(environ[CLOCK]))
     with data_directory.held(settings.data_dir):

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Sequence
 from textwrap import fill
 
-from chaos.storm import Outcome
+from chaos.runner import Outcome
 
 _WIDTH = 118
 _HOW = """While people deploy, scale, stop, start and delete applications without end, and change their minds,

@@ -17,9 +17,9 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from chaos import memory
+from chaos.environments import MemoryWorld
 from chaos.kills import Blow
 from chaos.node import READY, WORLD, api, worker
-from chaos.worlds import MemoryWorld
 from tests.e2e.forked import end_with_the_parent
 from tests.e2e.harness import until
 from tests.e2e.topology import Api, Worker, topology

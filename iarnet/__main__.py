@@ -2,7 +2,7 @@
 
 import gc
 
-from iarnet import garbage
+from iarnet.runtime import gc_tuning
 
 
 def main() -> None:
@@ -10,7 +10,7 @@ def main() -> None:
     gc.disable()
     from iarnet.cli.main import main as run
 
-    garbage.settle()
+    gc_tuning.settle()
     run()
 
 

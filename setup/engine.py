@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from packages import require
-from places import Stopwatch, cache_directory, log_path, runtime_directory, say
+from paths import Stopwatch, cache_directory, log_path, runtime_directory, say
 
 NO_ENGINE = (
     "No Docker engine answers, neither at DOCKER_HOST nor where the docker command looks. Start Docker, or let this "

@@ -9,7 +9,7 @@ import shutil
 from pathlib import Path
 from types import MappingProxyType
 
-from places import Stopwatch, cache_directory, exclusively, run_logged, say
+from paths import Stopwatch, cache_directory, exclusively, run_logged, say
 
 NAMES = MappingProxyType({"pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}})
 """Each is a folder here; what Go calls otherwise than everybody else is renamed."""

@@ -16,9 +16,9 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import IO
 
-from catalogue import IMAGES, TOOLCHAINS, Image
+from base_images import IMAGES, TOOLCHAINS, Image
 from packages import require
-from places import Stopwatch, run_logged, say
+from paths import Stopwatch, run_logged, say
 
 SUITE = "bookworm"
 ROOTFS = f"iarnet-rootfs:{SUITE}"

@@ -11,7 +11,7 @@ import engine
 import go_programs
 import images
 import packages
-from places import exclusively, say
+from paths import exclusively, say
 
 
 def main() -> None:

@@ -4,7 +4,7 @@ import os
 import shutil
 from collections.abc import Mapping
 
-from places import Stopwatch, run_logged, say
+from paths import Stopwatch, run_logged, say
 
 # Another apt may be at work; it is waited for, not fought.
 APT = ("apt-get", "-o", "DPkg::Lock::Timeout=300", "-o", "Acquire::Retries=3")

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from places import Stopwatch, cache_directory, say
+from paths import Stopwatch, cache_directory, say
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / ".venv" / "bin"
@@ -28,7 +28,7 @@ def main() -> int:
         return bool(check())
     # The images take longest on a fresh machine: they start first, and what needs no engine runs meanwhile.
     with subprocess.Popen([*MACHINE, "all", "--all"]) as machine:
-        prepare = subprocess.run([sys.executable, ROOT / "setup" / "environment.py"], check=False)
+        prepare = subprocess.run([sys.executable, ROOT / "setup" / "virtualenv.py"], check=False)
         if prepare.returncode:
             machine.wait()
             return prepare.returncode

@@ -6,7 +6,7 @@ import os
 import pytest
 from hypothesis import settings
 
-from iarnet import garbage
+from iarnet.runtime import gc_tuning
 
 # How long an example takes is said by the machine, not by the code.
 settings.register_profile("untimed", deadline=None)
@@ -25,7 +25,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_collection_finish() -> None:
     """Leave what is there out of every later look."""
-    garbage.settle()
+    gc_tuning.settle()
 
 
 def missing(what: str) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from sqlalchemy import create_engine
 
+from iarnet.store.alembic_runner import migrate
 from iarnet.store.base import Clock
-from iarnet.store.migrating import migrate
 from iarnet.store.open import open_store
 from iarnet.store.sql import SqlStore
 

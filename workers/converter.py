@@ -14,7 +14,7 @@ from temporalio.contrib.pydantic import (
 )
 from temporalio.converter import CompositePayloadConverter
 
-from activities.failures import application_error
+from activities.errors import application_error
 from iarnet.errors import InvalidInput, PayloadTooLarge
 from iarnet.models.base import Request
 

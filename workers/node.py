@@ -18,62 +18,55 @@ from secrets import token_hex
 import structlog
 from temporalio.client import Client, Interceptor, WorkflowExecution
 
-from activities.analyzing import Analyzing
-from activities.batching import Batching
-from activities.building import Building
-from activities.certifying import Certifying, watch_certificate
-from activities.deploying import Deploying
-from activities.placing import Placing, always, among_several
+from activities.analysis import Analyzing
+from activities.batch import Batching
+from activities.builds import Building
+from activities.certificates import Certifying, watch_certificate
+from activities.deployments import Recording
+from activities.instances import Deploying
+from activities.node_selection import Placing, always, among_several
 from activities.planning import Planning
-from activities.ports import HostPorts
-from activities.reconciling import Reconciling
-from activities.recording import Recording
-from activities.revising import Revising
-from activities.sourcing import Sourcing
-from activities.watching import Watching
-from api.services import Services
-from iarnet import faults, logs
-from iarnet.analysers.projects import Projects
+from activities.prepare.host_ports import HostPorts
+from activities.prepare.revisions import Revising
+from activities.reconcile import Reconciling
+from activities.sources import Sourcing
+from activities.watches import Watching
+from api.context import Services
 from iarnet.analysis.corrections import apply_corrections
+from iarnet.analysis_service.project_paths import Projects
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.late import LateBuilder
-from iarnet.config import Loaded, Settings
+from iarnet.builds.lazy import LateBuilder
+from iarnet.config.settings import Loaded, Settings
 from iarnet.errors import Missing
+from iarnet.gateway.composite import Together
+from iarnet.gateway.refresh_loop import follow
 from iarnet.models.resources import Resources
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import NodeMonitors
+from iarnet.observability import logging
 from iarnet.providers.base import Provider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_sockets
+from iarnet.runtime import fault_injection
 from iarnet.secrets.sealed import SealedSecrets
 from iarnet.sources.git import GitSources
 from iarnet.store.open import open_store
 from iarnet.store.sql import SqlStore
-from workers import (
-    analysing,
-    data_directory,
-    documentation,
-    mode,
-    pools,
-    replaying,
-    roles,
-    temporal,
-    temporal_log,
-    versions,
-)
-from workers.answering import answering
-from workers.attaching import Attachments
-from workers.following import follow
-from workers.former import Former, identity
-from workers.gateways import NodeGateways, gateways
-from workers.issuers import NodeIssuers
-from workers.monitor import ProviderMonitor
-from workers.monitors import NodeMonitors
+from workers import pools
 from workers.pools import Activities
-from workers.reading import keep
-from workers.remotes import Remotes, base
-from workers.roles import Role
-from workers.serving import serving
-from workers.sweep import is_open, sweep
-from workers.together import Together
-from workers.unpinning import unpin_for_ever
+from workers.process import data_directory, documentation, mode, roles
+from workers.process.grpc_server import answering
+from workers.process.http_server import serving
+from workers.process.roles import Role
+from workers.recovery.stale_activities import Former, identity
+from workers.recovery.startup_sweep import is_open, sweep
+from workers.temporal import client, log_forwarding, replay, versioning
+from workers.temporal.unpin import unpin_for_ever
+from workers.wiring import analysis
+from workers.wiring.gateways import NodeGateways, gateways
+from workers.wiring.issuers import NodeIssuers
+from workers.wiring.providers import Attachments
+from workers.wiring.providers_readonly import keep
+from workers.wiring.remote_gateways import Remotes, base
 
 log = structlog.get_logger()
 
@@ -107,7 +100,7 @@ class Adapters:
 def main(loaded: Loaded, environ: Mapping[str, str], role: Role = "node") -> None:
     """`iarnet up`, `iarnet api`, `iarnet worker`: until SIGTERM or SIGINT."""
     settings = roles.settled(mode.settled(loaded.settings, environ), role)
-    faults.arm(environ.get("IARNET_FAULTS", ""))
+    fault_injection.arm(environ.get("IARNET_FAULTS", ""))
     with data_directory.held(settings.data_dir):
         asyncio.run(_until_told(settings, role))
 
@@ -122,7 +115,7 @@ async def running(settings: Settings, role: Role = "node", beside: Sequence[Prov
         adapters = await _adapters(stack, settings)
         interceptors = await _traces(stack, settings)
         itself = identity(settings.node_name)
-        connected = await stack.enter_async_context(temporal.connection(settings, itself, interceptors))
+        connected = await stack.enter_async_context(client.connection(settings, itself, interceptors))
         attachments = _attachments(settings, adapters, connected.client, role)
         before = Former(connected.client, None if settings.temporal.address else clock())
         watches: Sequence[WorkflowExecution] = ()
@@ -150,7 +143,7 @@ async def _traces(stack: AsyncExitStack, settings: Settings) -> Sequence[Interce
     if not settings.telemetry.endpoint:
         return []
     try:
-        telemetry = await asyncio.to_thread(import_module, "workers.telemetry")
+        telemetry = await asyncio.to_thread(import_module, "workers.process.telemetry")
     except ImportError as error:
         # `xds-protos` has old copies of some of its files, and an installer may have put them on top.
         raise Missing(
@@ -186,7 +179,7 @@ async def _work(
     pool = pools.workers(client, settings.node_name, activities, adapters.secrets, build)
     await stack.enter_async_context(pools.serving(pool))
     if build:
-        await versions.take_over(client, build)
+        await versioning.take_over(client, build)
         stack.callback(asyncio.create_task(unpin_for_ever(client)).cancel)
     if settings.shares_store and settings.gateway.enabled:
         stack.callback(asyncio.create_task(follow(_together(settings, adapters))).cancel)
@@ -208,8 +201,8 @@ def clock() -> datetime:
 
 
 async def _until_told(settings: Settings, role: Role) -> None:
-    logs.configure(settings.logging)
-    temporal_log.take_over()
+    logging.configure(settings.logging)
+    log_forwarding.take_over()
     told = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, told.set)
@@ -229,8 +222,8 @@ async def _adapters(stack: AsyncExitStack, settings: Settings) -> Adapters:
     owner = await store.installation.owner(f"{settings.node_name}-{token_hex(3)}")
     secrets = SealedSecrets.open(store.secrets, settings.secrets.key_file)
     await secrets.check()
-    logs.configure(settings.logging, secrets.redact)
-    sources = analysing.git_sources(settings, secrets, settings.workspace_dir, store.facts.source_of)
+    logging.configure(settings.logging, secrets.redact)
+    sources = analysis.git_sources(settings, secrets, settings.workspace_dir, store.facts.source_of)
     providers = ProviderRegistry(
         node=settings.node_name,
         owner=owner,
@@ -319,7 +312,7 @@ def _activities(settings: Settings, adapters: Adapters, watching: Watching, clie
     https_port = settings.gateway.https_port
     planning = Planning(store, providers, ports, revising, adapters.owner, node, clock, https_port)
     sourcing = Sourcing(store, sources, secrets, adapters.builder, clock)
-    analyzing = Analyzing(store, analysing.analyser(settings, sources))
+    analyzing = Analyzing(store, analysis.analyser(settings, sources))
     deploying = Deploying(store, providers, adapters.builder, adapters.gateways, adapters.monitors.handling)
     building = Building(store, adapters.builder)
     unnamed = partial(watch_certificate, client, changed=True)
@@ -395,7 +388,7 @@ def _projects(settings: Settings, adapters: Adapters) -> Projects:
 
 
 def _services(
-    settings: Settings, adapters: Adapters, attachments: Attachments, connected: temporal.Connection, token: str
+    settings: Settings, adapters: Adapters, attachments: Attachments, connected: client.Connection, token: str
 ) -> Services:
     return Services(
         store=adapters.store,
@@ -409,8 +402,8 @@ def _services(
         clock=clock,
         add_provider=attachments.add,
         remove_provider=attachments.remove,
-        replay=partial(replaying.replay, connected.client),
-        analyze=analysing.unimported(settings, adapters.secrets).analyze,
+        replay=partial(replay.replay, connected.client),
+        analyze=analysis.unimported(settings, adapters.secrets).analyze,
         gateway=_together(settings, adapters) if settings.gateway.enabled or not attachments.attaches else None,
         http_port=settings.gateway.http_port,
         https_port=settings.gateway.https_port,

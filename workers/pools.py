@@ -13,13 +13,13 @@ from typing import Any
 from temporalio.client import Client
 from temporalio.worker import Worker
 
-from activities.failures import FailureInterceptor
+from activities.errors import FailureInterceptor
 from activities.options import QUEUE, builds_queue, node_queue, watches_queue
 from iarnet.secrets.base import Secrets
-from workers import versions
-from workers.catalogue import WORKFLOWS
-from workflows.refusals import RunInterceptor
-from workflows.unknown import Unknown
+from workers.registry import WORKFLOWS
+from workers.temporal import versioning
+from workflows.runtime.interceptor import RunInterceptor
+from workflows.unknown_type import Unknown
 
 _STICKY_S = 1.0
 # An activity that is cut short is taken up again after the restart: a clean stop needn't wait for it.
@@ -56,7 +56,7 @@ def workers(client: Client, node: str, activities: Activities, secrets: Secrets,
             activities=[*activities.anywhere],
             sticky_queue_schedule_to_start_timeout=timedelta(seconds=_STICKY_S),
             max_concurrent_activities=100,
-            **common | versions.options(build),
+            **common | versioning.options(build),
         ),
         Worker(
             client,
@@ -64,14 +64,14 @@ def workers(client: Client, node: str, activities: Activities, secrets: Secrets,
             activities=[*activities.anywhere, *activities.here],
             max_concurrent_activities=400,
             **common,
-            **versions.unversioned(),
+            **versioning.unversioned(),
         ),
         Worker(
             client,
             task_queue=watches_queue(node),
             activities=[*activities.watches],
             max_concurrent_activities=200,
-            **versions.unversioned(),
+            **versioning.unversioned(),
             **common | {"graceful_shutdown_timeout": timedelta()},  # a watch never ends by itself
         ),
         Worker(
@@ -80,7 +80,7 @@ def workers(client: Client, node: str, activities: Activities, secrets: Secrets,
             activities=[*activities.builds],
             max_concurrent_activities=400,
             **common,
-            **versions.unversioned(),
+            **versioning.unversioned(),
         ),
     ]
 

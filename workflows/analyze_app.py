@@ -2,13 +2,13 @@
 
 from temporalio import workflow
 
-from activities.analyzing import Analyzing
+from activities.analysis import Analyzing
+from activities.node_selection import Placing
 from activities.options import ANALYZE, LOCAL, node_queue
-from activities.placing import Placing
-from iarnet.models.change import AnalyzeRequest, AnalyzeResult
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
+from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 
 @workflow.defn

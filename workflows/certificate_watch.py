@@ -5,16 +5,16 @@ from datetime import datetime, timedelta
 from temporalio import workflow
 from temporalio.exceptions import ActivityError, ApplicationError, is_cancelled_exception
 
-from activities.certifying import Certifying
-from activities.failures import failure_of
+from activities.certificates import Certifying
+from activities.errors import failure_of
+from activities.node_selection import Placing
 from activities.options import ISSUE, LOCAL, QUEUE, WATCH, node_queue
-from activities.placing import Placing
+from iarnet.models.activity_io import CertificateWatchState, DomainProblem, Issue, Issued, Upkeep
 from iarnet.models.domains import CertificateKind
-from iarnet.models.work import CertificateWatchState, DomainProblem, Issue, Issued, Upkeep
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
-from workflows.refusals import one_input
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.interceptor import one_input
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 # 1, 3, 9, 27, 81 minutes: authorities allow about five failures an hour for a name.
 _FIRST_PAUSE_S = 60.0

@@ -13,17 +13,17 @@ from functools import partial
 from temporalio import workflow
 from temporalio.exceptions import ActivityError, FailureError, is_cancelled_exception
 
-from activities.failures import application_error, failure_of
+from activities.errors import application_error, failure_of
 from activities.options import LOOK, MEND, QUEUE, WATCH, node_queue
-from activities.watching import Watching
+from activities.watches import Watching
 from iarnet.errors import InstanceFailed
-from iarnet.models.change import ChangeRequest, RestartRequest
+from iarnet.models.activity_io import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.work import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
-from workflows.attributes import found_by
-from workflows.budgets import Budgets
-from workflows.identity import require_id
-from workflows.refusals import one_input
+from iarnet.models.workflow_io import ChangeRequest, RestartRequest
+from workflows.runtime.interceptor import one_input
+from workflows.runtime.restart_budget import Budgets
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 _HOLD_CHECK_S = 30.0
 _BUSY_S = 10.0

@@ -2,13 +2,13 @@
 
 from temporalio import workflow
 
+from activities.node_selection import Placing
 from activities.options import LOCAL, SOURCE, node_queue
-from activities.placing import Placing
-from activities.sourcing import Sourcing
-from iarnet.models.change import ImportRequest, ImportResult
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
+from activities.sources import Sourcing
+from iarnet.models.workflow_io import ImportRequest, ImportResult
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 
 @workflow.defn

@@ -2,17 +2,17 @@
 
 from temporalio import workflow
 
-from activities.analyzing import Analyzing
+from activities.analysis import Analyzing
+from activities.node_selection import Placing
 from activities.options import ANALYZE, LOCAL, PREPARE, SOURCE, node_queue
-from activities.placing import Placing
 from activities.planning import Planning
-from activities.sourcing import Sourcing
-from iarnet.models.change import AnalyzeRequest, ChangeRequest, Deployment, ImportRequest
+from activities.sources import Sourcing
+from iarnet.models.activity_io import Prepare
 from iarnet.models.plan import Plan
-from iarnet.models.work import Prepare
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, Deployment, ImportRequest
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 
 @workflow.defn

@@ -4,11 +4,11 @@ from temporalio import workflow
 from temporalio.exceptions import ApplicationError
 
 from activities.options import FOLLOW, QUEUE, WATCH, watches_queue
-from activities.watching import Watching
-from iarnet.models.work import Attach, Batch, ProviderWatchState
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.refusals import one_input
+from activities.watches import Watching
+from iarnet.models.activity_io import Attach, Batch, ProviderWatchState
+from workflows.runtime.interceptor import one_input
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 
 @workflow.defn

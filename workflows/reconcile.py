@@ -5,12 +5,12 @@ from datetime import timedelta
 from temporalio import workflow
 
 from activities.options import RECONCILE, node_queue
-from activities.reconciling import Reconciling, is_unfinished
-from activities.watching import Watching
+from activities.reconcile import Reconciling, is_unfinished
+from activities.watches import Watching
 from iarnet.models.reconciliation import Finding, ProviderReport, Reconciliation
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 _PAUSE_S = 10.0
 

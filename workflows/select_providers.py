@@ -2,14 +2,14 @@
 
 from temporalio import workflow
 
+from activities.node_selection import Placing
 from activities.options import LOCAL, PREPARE, node_queue
-from activities.placing import Placing
 from activities.planning import Planning
-from iarnet.models.change import SelectRequest
 from iarnet.models.placement import Placement
-from workflows.attributes import found_by
-from workflows.identity import require_id
-from workflows.reaching import on_node
+from iarnet.models.workflow_io import SelectRequest
+from workflows.runtime.activity_calls import on_node
+from workflows.runtime.search_attributes import found_by
+from workflows.runtime.workflow_id import require_id
 
 
 @workflow.defn

@@ -3,14 +3,13 @@
 from fastapi import APIRouter, Response
 from pydantic import ConfigDict
 
-from api.bodies import AppCreation, git_source, slug
 from api.deps import Given, Start
 from api.errors import refusals
-from api.existing import check_credential
-from api.measured import measured, measured_view, recent
-from api.starter import EXAMPLE, Accepted, Starter
-from api.views import AppView, ComponentView, views
-from iarnet import faults
+from api.runs.starter import EXAMPLE, Accepted, Starter
+from api.schemas.requests import AppCreation, git_source, slug
+from api.validation.references import check_credential
+from api.views.apps import AppView, ComponentView, views
+from api.views.traffic_stats import measured, measured_view, recent
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
@@ -20,8 +19,9 @@ from iarnet.errors import (
 )
 from iarnet.models.app import App
 from iarnet.models.base import AppName, Value
-from iarnet.models.change import ChangeRequest, ImportRequest
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import ChangeRequest, ImportRequest
+from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps", tags=["applications"])
@@ -97,7 +97,7 @@ async def list_components(app: AppName, given: Given) -> Components:
 async def create(store: Store, start: Starter, name: str, git: GitSource, title: str) -> tuple[App, Accepted]:
     """The row first, then the run: a sweep at start-up starts what has no run (DESIGN §5)."""
     app = await store.apps.create(name, git, title)
-    faults.reached("app.created")
+    fault_injection.reached("app.created")
     return app, await start.import_app(ImportRequest(app=app.name, git=git), git.ref)
 
 

@@ -4,7 +4,10 @@ from collections.abc import Iterable, Iterator
 
 from fastapi import APIRouter, Response
 
-from api.bodies import (
+from api.deps import Given, Start, Watch
+from api.errors import refusals
+from api.runs.starter import Accepted
+from api.schemas.requests import (
     ChangeBody,
     ForkBody,
     RestartBody,
@@ -12,11 +15,8 @@ from api.bodies import (
     RollbackBody,
     ScaleBody,
 )
-from api.deps import Given, Start, Watch
-from api.errors import refusals
-from api.existing import check_component, check_secrets, not_running
-from api.starter import Accepted
-from api.views import current_revision
+from api.validation.references import check_component, check_secrets, not_running
+from api.views.apps import current_revision
 from iarnet.analysis.corrections import check_values
 from iarnet.errors import (
     ChangeInProgress,
@@ -30,9 +30,9 @@ from iarnet.errors import (
 )
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
-from iarnet.models.change import ChangeRequest, Deployment, RestartRequest
 from iarnet.models.plan import Plan
-from iarnet.planning.again import again
+from iarnet.models.workflow_io import ChangeRequest, Deployment, RestartRequest
+from iarnet.planning.retry import again
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])

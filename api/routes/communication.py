@@ -9,14 +9,14 @@ from typing import Annotated
 from fastapi import APIRouter, Query
 from fastapi.routing import APIRoute
 
-from api.bodies import EndpointBody, EndpointCreation, PlainText, RouteBody, RouteCreation
+from api.context import Services
 from api.deps import Given, Turn
 from api.errors import refusals
-from api.measured import recent_by_route
-from api.routable import check_known, check_outside, checked, components_of
-from api.services import Services
-from api.traffic import EXTERNAL, EndpointView, RouteView, endpoint_views, route_views
-from api.views import hosts
+from api.schemas.requests import EndpointBody, EndpointCreation, PlainText, RouteBody, RouteCreation
+from api.validation.routes import check_known, check_outside, checked, components_of
+from api.views.apps import hosts
+from api.views.traffic import EXTERNAL, EndpointView, RouteView, endpoint_views, route_views
+from api.views.traffic_stats import recent_by_route
 from iarnet.analysis.names import component_name, unique
 from iarnet.errors import (
     AlreadyExists,

@@ -2,15 +2,15 @@
 
 from fastapi import APIRouter, Query
 
-from api.bodies import PlainText
 from api.deps import Given
 from api.errors import refusals
+from api.schemas.requests import PlainText
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
 from iarnet.models.base import AppName, Value
-from iarnet.models.change import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Plan
+from iarnet.models.workflow_io import Deployment
 
 router = APIRouter(prefix="/api/v1", tags=["deployments"], responses=refusals(NotFound))
 

@@ -5,14 +5,14 @@ from typing import Annotated
 
 from fastapi import APIRouter, Path
 
-from activities.certifying import watch_certificate
-from api.bodies import DomainBody, DomainCreation, Name
+from activities.certificates import watch_certificate
+from api.context import Services
 from api.deps import Given, Turn
-from api.domains import DomainView, Views, check_certificate, check_redirect
 from api.errors import refusals
-from api.routable import components_of, port_of
 from api.routes.communication import WRITE, OfApp, check_app, documented_of, gateway_of, take_effect
-from api.services import Services
+from api.schemas.requests import DomainBody, DomainCreation, Name
+from api.validation.routes import components_of, port_of
+from api.views.domains import DomainView, Views, check_certificate, check_redirect
 from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
@@ -111,7 +111,7 @@ def _given(given: Services, body: DomainBody, host: str) -> Certificate | None:
     if body.chain is None or body.key is None:
         return None
     # Imported here: what reads certificates takes longer to import than most requests take.
-    from iarnet.certificates.checking import check_given
+    from iarnet.certificates.validation import check_given
 
     return check_given(body.chain, body.key, host, given.clock())
 

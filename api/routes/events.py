@@ -7,10 +7,10 @@ from typing import Annotated
 from fastapi import APIRouter, Header, Query
 from fastapi.responses import StreamingResponse
 
-from api.bodies import MAX_ID
 from api.deps import Given
 from api.errors import refusals
-from api.streams import Message, stream, streaming
+from api.schemas.requests import MAX_ID
+from api.streaming.sse import Message, stream, streaming
 from iarnet.errors import NotFound
 from iarnet.models.app import Event
 from iarnet.models.base import AppName, Value

@@ -6,12 +6,12 @@ from fastapi import APIRouter, Query
 from fastapi.responses import StreamingResponse
 from pydantic import Field
 
+from api.context import Services
 from api.deps import Given
 from api.errors import refusals
-from api.logs import Log, gather, kept, tailing
-from api.services import Services
-from api.streams import stream, streaming
-from api.views import known
+from api.streaming.sse import stream, streaming
+from api.views.apps import known
+from api.views.logs import Log, gather, kept, tailing
 from iarnet.errors import NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.instance import Instance, LogQuery

@@ -7,7 +7,7 @@ from fastapi.responses import PlainTextResponse
 
 from api.deps import Given
 from api.errors import refusals
-from api.exposition import CONTENT_TYPE, exposition
+from api.views.prometheus import CONTENT_TYPE, exposition
 from iarnet.errors import GatewayError
 
 router = APIRouter(tags=["node"])

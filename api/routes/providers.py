@@ -3,9 +3,9 @@
 from fastapi import APIRouter, Response
 from pydantic import Field
 
-from api.bodies import PlainText
 from api.deps import Given
 from api.errors import refusals
+from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
 from iarnet.models.provider import (

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 
 from fastapi import APIRouter
 
-from api.bodies import PlainText, ReconcileBody
 from api.deps import Given, Start, Watch
 from api.errors import refusals
-from api.runs import Runs
-from api.starter import Starter
+from api.runs.starter import Starter
+from api.runs.status import Runs
+from api.schemas.requests import PlainText, ReconcileBody
 from iarnet.errors import Missing, NotFound, ProviderError
 from iarnet.models.base import Value
 from iarnet.models.provider import ProviderState

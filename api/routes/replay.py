@@ -2,11 +2,11 @@
 
 from fastapi import APIRouter
 
-from api.bodies import ReplayBody
 from api.deps import Given
 from api.errors import refusals
+from api.schemas.requests import ReplayBody
 from iarnet.errors import Missing, NotFound
-from iarnet.models.change import ReplayReport
+from iarnet.models.workflow_io import ReplayReport
 
 router = APIRouter(prefix="/api/v1", tags=["runs"])
 

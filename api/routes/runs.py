@@ -8,10 +8,10 @@ from fastapi.responses import StreamingResponse
 
 from api.deps import Watch
 from api.errors import refusals
-from api.runs import RunEnd
-from api.streams import Message, stream, streaming
+from api.runs.status import RunEnd
+from api.streaming.sse import Message, stream, streaming
 from iarnet.errors import Missing, NotFound
-from iarnet.models.change import Progress
+from iarnet.models.workflow_io import Progress
 
 router = APIRouter(prefix="/api/v1/runs/{workflow_id}/{run_id}", tags=["runs"])
 

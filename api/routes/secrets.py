@@ -3,10 +3,10 @@
 from fastapi import APIRouter
 from pydantic import Field
 
-from api.bodies import SecretBody, SecretName
 from api.deps import Given
 from api.errors import refusals
-from api.using import users_of
+from api.schemas.requests import SecretBody, SecretName
+from api.views.secret_usage import users_of
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
 

@@ -2,10 +2,10 @@
 
 from fastapi import APIRouter
 
-from api.bodies import SettingsPatch
 from api.deps import Given
 from api.errors import refusals
-from api.existing import check_secrets
+from api.schemas.requests import SettingsPatch
+from api.validation.references import check_secrets
 from iarnet.analysis.corrections import check_values
 from iarnet.errors import NotFound
 from iarnet.models.app import Settings

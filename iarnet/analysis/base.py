@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
-from iarnet.analysis.recipes.packing import Compiled
+from iarnet.analysis.dockerfiles.packing import Compiled
 from iarnet.models.analysis import Warning
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Port
 from iarnet.models.edge import Edge

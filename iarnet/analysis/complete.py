@@ -7,15 +7,7 @@ from typing import Any
 
 from iarnet.analysis import services
 from iarnet.analysis.base import Clue, Files, Profile
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.folders import own_manifest
-from iarnet.analysis.images import equip
-from iarnet.analysis.names import FRONT, component_name, unique
-from iarnet.analysis.packing import code_root, mounted, note_language, packed
-from iarnet.analysis.recipes.packing import packing
-from iarnet.analysis.roots import Recogniser
-from iarnet.analysis.service_table import Service
-from iarnet.analysis.structures.dockerfile import (
+from iarnet.analysis.declarations.dockerfile import (
     compiled_before,
     context_of,
     dockerfiles,
@@ -26,8 +18,16 @@ from iarnet.analysis.structures.dockerfile import (
     target_of,
     useless,
 )
-from iarnet.analysis.structures.quantities import program
-from iarnet.analysis.structures.stages import base_image, port_settings, read_facts
+from iarnet.analysis.declarations.quantities import program
+from iarnet.analysis.declarations.stages import base_image, port_settings, read_facts
+from iarnet.analysis.dockerfiles.packing import packing
+from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis.folders import own_manifest
+from iarnet.analysis.images import equip
+from iarnet.analysis.names import FRONT, component_name, unique
+from iarnet.analysis.packing import code_root, mounted, note_language, packed
+from iarnet.analysis.roots import Recogniser
+from iarnet.analysis.service_table import Service
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import Warning
 from iarnet.models.component import Build, EnvVar, HealthCheck, Port

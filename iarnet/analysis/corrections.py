@@ -7,8 +7,8 @@ from typing import Any, get_args
 
 from pydantic import ValidationError
 
+from iarnet.analysis.declarations.quantities import cpu_millis, memory_bytes, program, seconds
 from iarnet.analysis.names import did_you_mean
-from iarnet.analysis.structures.quantities import cpu_millis, memory_bytes, program, seconds
 from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.app import Settings

@@ -4,8 +4,8 @@ import re
 
 from iarnet.analysis.base import Files
 from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis.ecosystems.migration_commands import makes_tables
 from iarnet.analysis.ecosystems.sizes import processes
-from iarnet.analysis.ecosystems.tables import makes_tables
 from iarnet.analysis.readme import told_port
 from iarnet.models.component import HealthCheck, Port
 from iarnet.models.resources import MIB, Resources

@@ -5,8 +5,8 @@ from posixpath import basename
 from typing import Any
 
 from iarnet.analysis.base import Clue, Profile
+from iarnet.analysis.dockerfiles.dockerfile import before_user, user_of
 from iarnet.analysis.names import component_name, unique
-from iarnet.analysis.recipes.dockerfile import before_user, user_of
 from iarnet.analysis.service_table import Service
 from iarnet.models.analysis import Evidence, Warning
 from iarnet.models.component import Build, Component, EnvVar, Volume

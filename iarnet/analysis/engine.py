@@ -7,6 +7,15 @@ from pydantic import ValidationError
 from iarnet.analysis import samples
 from iarnet.analysis.base import Ecosystem, StructureDetector
 from iarnet.analysis.complete import complete
+from iarnet.analysis.declarations.compose.reader import Compose
+from iarnet.analysis.declarations.dockerfile import Dockerfile
+from iarnet.analysis.declarations.hints import Hints
+from iarnet.analysis.declarations.iarnet_yaml import IarnetYaml
+from iarnet.analysis.declarations.kamal import Kamal
+from iarnet.analysis.declarations.kubernetes.reader import Kubernetes
+from iarnet.analysis.declarations.platforms import Platforms
+from iarnet.analysis.declarations.procfile import Procfile
+from iarnet.analysis.declarations.render import Render
 from iarnet.analysis.declared import declared
 from iarnet.analysis.defaults import apply_defaults, assume_ports
 from iarnet.analysis.draft import Draft, Findings
@@ -15,42 +24,33 @@ from iarnet.analysis.edges import connect
 from iarnet.analysis.files import TreeFiles
 from iarnet.analysis.kafka import advertise
 from iarnet.analysis.keys import make_keys
-from iarnet.analysis.passes import dotenv, missing, spring_cloud, sqlite, tokens, traefik, visiting
-from iarnet.analysis.passes.asking import ask
-from iarnet.analysis.passes.at_home import bring_home
-from iarnet.analysis.passes.browsing import lead
-from iarnet.analysis.passes.bystanders import leave_out
+from iarnet.analysis.passes import browser_api_env, dotenv, missing_configs, spring_cloud, sqlite, tokens, traefik
+from iarnet.analysis.passes.bind_address import open_up
+from iarnet.analysis.passes.case_insensitive_paths import spell
+from iarnet.analysis.passes.db_migrations import make_tables
+from iarnet.analysis.passes.dev_containers import leave_out
+from iarnet.analysis.passes.force_https import answer_plainly
 from iarnet.analysis.passes.forwarding import forward
-from iarnet.analysis.passes.guided import copy_samples
-from iarnet.analysis.passes.ignored import keep_ignored
+from iarnet.analysis.passes.frontend_api_urls import lead
+from iarnet.analysis.passes.gitignored_data_dirs import keep_ignored
+from iarnet.analysis.passes.hardcoded_db_credentials import log_in
+from iarnet.analysis.passes.localhost_db_env import bring_home
+from iarnet.analysis.passes.localhost_service_urls import find_neighbours
+from iarnet.analysis.passes.mongodb_auth import suit
 from iarnet.analysis.passes.mounted import keep_mounted
-from iarnet.analysis.passes.neighbours import find_neighbours
-from iarnet.analysis.passes.opening import open_up
-from iarnet.analysis.passes.own_address import suit
 from iarnet.analysis.passes.own_databases import separate
 from iarnet.analysis.passes.own_images import build_own
-from iarnet.analysis.passes.owning import hand_over, hand_over_declared
-from iarnet.analysis.passes.plainly import answer_plainly
-from iarnet.analysis.passes.preparing import make_tables
 from iarnet.analysis.passes.proxying import add_proxies
 from iarnet.analysis.passes.public import say_address, say_it_to_visitors
+from iarnet.analysis.passes.sample_configs import copy_samples
 from iarnet.analysis.passes.schemas import load
+from iarnet.analysis.passes.setup_hints import ask
 from iarnet.analysis.passes.sharing import share_folders
-from iarnet.analysis.passes.spelling import spell
-from iarnet.analysis.passes.trusting import trust_gateway
+from iarnet.analysis.passes.trusted_proxy import trust_gateway
 from iarnet.analysis.passes.uploads import keep_uploads
-from iarnet.analysis.passes.written import log_in
+from iarnet.analysis.passes.volume_ownership import hand_over, hand_over_declared
 from iarnet.analysis.roots import Recogniser, discover
 from iarnet.analysis.settings import add_services, complete_credentials, inject
-from iarnet.analysis.structures.compose import Compose
-from iarnet.analysis.structures.dockerfile import Dockerfile
-from iarnet.analysis.structures.hints import Hints
-from iarnet.analysis.structures.iarnet_yaml import IarnetYaml
-from iarnet.analysis.structures.kamal import Kamal
-from iarnet.analysis.structures.kubernetes import Kubernetes
-from iarnet.analysis.structures.platforms import Platforms
-from iarnet.analysis.structures.procfile import Procfile
-from iarnet.analysis.structures.render import Render
 from iarnet.errors import InvalidComponent, NothingToRun
 from iarnet.models.analysis import Analysis, Warning
 from iarnet.models.component import Component
@@ -79,7 +79,7 @@ def analyze(
     _what_it_needs(files, findings)
     _what_comes_before(files, findings)
     spring_cloud.find_each_other(findings)
-    visiting.visit(files, findings)
+    browser_api_env.visit(files, findings)
     apply_defaults(findings)
     return _analysis(tree.hash, files, findings)
 
@@ -142,7 +142,7 @@ def _what_comes_before(files: TreeFiles, findings: Findings) -> None:
     open_up(files, findings)
     spell(files, findings)
     hand_over(files, findings)
-    missing.tell(files, findings)
+    missing_configs.tell(files, findings)
     ask(files, findings)
 
 

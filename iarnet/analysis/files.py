@@ -9,8 +9,8 @@ from typing import Any
 
 from iarnet.analysis.base import Made, Match
 from iarnet.analysis.names import words
-from iarnet.analysis.needles import may_match, needles
 from iarnet.analysis.places import Places
+from iarnet.analysis.regex_prefilter import may_match, needles
 from iarnet.sources.base import Tree
 
 TEXT_LIMIT = 1_000_000

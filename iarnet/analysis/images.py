@@ -1,11 +1,11 @@
 """What an image of the repository's own needs beyond its Dockerfile: folders for its data, arguments, its port."""
 
 from iarnet.analysis.base import Clue, Files
+from iarnet.analysis.declarations.kept import data_folders
+from iarnet.analysis.declarations.stages import starts_of
 from iarnet.analysis.draft import Draft
 from iarnet.analysis.guides import Guide, guide
 from iarnet.analysis.readme import told_port
-from iarnet.analysis.structures.kept import data_folders
-from iarnet.analysis.structures.stages import starts_of
 from iarnet.models.component import Build, Port, Volume
 
 

@@ -5,13 +5,13 @@ from posixpath import basename, dirname, join, normpath
 
 from iarnet.analysis import services
 from iarnet.analysis.base import Clue, Files, Profile
+from iarnet.analysis.declarations.dockerfile import home
+from iarnet.analysis.declarations.stages import base_image
 from iarnet.analysis.draft import Draft
 from iarnet.analysis.ecosystems.commands import LANGUAGES, TOOLS, words
 from iarnet.analysis.folders import aside, manifests, own_manifest
 from iarnet.analysis.names import folder_name
 from iarnet.analysis.roots import Recogniser
-from iarnet.analysis.structures.dockerfile import home
-from iarnet.analysis.structures.stages import base_image
 from iarnet.models.component import Build
 
 

@@ -10,6 +10,8 @@ from posixpath import basename, dirname
 from pydantic import ValidationError
 
 from iarnet.analysis.base import Declared, Ecosystem, Files, Profile, StructureDetector
+from iarnet.analysis.declarations.compose.needs import can_be_found
+from iarnet.analysis.declarations.dockerfile import dockerfiles
 from iarnet.analysis.declared import draft_of, edge_evidence
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.ecosystems.commands import TOOLS
@@ -18,8 +20,6 @@ from iarnet.analysis.ecosystems.shell import only_command
 from iarnet.analysis.folders import HOLDERS, distance, manifests, own_manifest
 from iarnet.analysis.names import component_name, folder_name, unique
 from iarnet.analysis.services import by_image
-from iarnet.analysis.structures.compose_needs import can_be_found
-from iarnet.analysis.structures.dockerfile import dockerfiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.edge import Edge
 

@@ -5,10 +5,10 @@ from itertools import product
 from posixpath import join
 
 from iarnet.analysis.base import Clue, Files
+from iarnet.analysis.declarations.variables import env_file
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.keys import is_key, is_placeholder
-from iarnet.analysis.structures.variables import env_file
-from iarnet.planning.addresses import AT_HOME, TOLD
+from iarnet.planning.public_urls import AT_HOME, TOLD
 
 _MOST_ASKED = 10
 EXAMPLES = ("example", "sample", "template", "dist", "docker")

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from io import BytesIO
 from typing import IO
 
-from iarnet.builds.patterns import Patterns
-from iarnet.models.instructions import instructions
+from iarnet.builds.dockerignore import Patterns
+from iarnet.runtime.dockerfile_parser import instructions
 
 RECIPE = ".iarnet.Dockerfile"
 """Where the engine finds it. A step that copies the whole context copies it, too."""

@@ -13,18 +13,18 @@ from weakref import WeakValueDictionary
 
 import docker.errors
 
-from iarnet.builds.adding import all_but, layer
+from iarnet.builds.build_log import Output
+from iarnet.builds.client import BuildEngine
 from iarnet.builds.context import RECIPE, exceptions, history, ignored_patterns, write_context
-from iarnet.builds.engine import BuildEngine
-from iarnet.builds.failures import build_failure, recipe_place, refusal
-from iarnet.builds.names import content_hash, image_name
-from iarnet.builds.output import Output
-from iarnet.builds.recipe import Preamble, Recipe, adapt
+from iarnet.builds.dockerfile_compat import Preamble, Recipe, adapt
+from iarnet.builds.errors import build_failure, recipe_place, refusal
+from iarnet.builds.image_tags import content_hash, image_name
+from iarnet.builds.overlay import all_but, layer
 from iarnet.errors import BuildFailed, ImageUnavailable
 from iarnet.models.component import Build
 from iarnet.models.image import BuildRequest, BuildResult
+from iarnet.observability.tracing import traced
 from iarnet.sources.base import Sources, Tree
-from iarnet.tracing import traced
 
 APP_LABEL = "iarnet.app"
 _CACHES = "BUILDKIT_CACHE_MOUNT_NS"

@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from iarnet.cli.exits import CANCELLED
+from iarnet.cli.exit_codes import CANCELLED
 from iarnet.cli.session import Session
 from iarnet.errors import InvalidInput
 

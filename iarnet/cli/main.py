@@ -10,24 +10,24 @@ import typer
 from typer.core import TyperGroup
 from typer.main import get_command
 
-from iarnet.cli import (
+from iarnet.cli.commands import (
     analyze,
     apps,
-    authority,
+    ca,
     changes,
     doctor,
     domains,
+    logs,
     node,
     providers,
     reconcile,
     secrets,
     traffic,
-    watching,
 )
-from iarnet.cli.exits import INTERRUPTED, exit_code
+from iarnet.cli.exit_codes import INTERRUPTED, exit_code
+from iarnet.cli.output import Show
 from iarnet.cli.session import Session
-from iarnet.cli.show import Show
-from iarnet.cli.synonyms import meant
+from iarnet.cli.suggestions import meant
 from iarnet.errors import IarnetError
 
 EVERYWHERE = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--data-dir": 1}
@@ -123,9 +123,9 @@ def _build() -> typer.Typer:
     made.command(epilog=EPILOG)(apps.plan)
     made.command(epilog=EPILOG)(changes.deploy)
     made.command(epilog=EPILOG)(apps.status)
-    made.command(epilog=EPILOG)(watching.logs)
-    made.command("exec", context_settings={"allow_interspersed_args": False})(watching.execute)
-    made.command(epilog=EPILOG)(watching.events)
+    made.command(epilog=EPILOG)(logs.logs)
+    made.command("exec", context_settings={"allow_interspersed_args": False})(logs.execute)
+    made.command(epilog=EPILOG)(logs.events)
     made.command(epilog=EPILOG)(changes.stop)
     made.command(epilog=EPILOG)(changes.start)
     made.command(epilog=EPILOG)(changes.restart)
@@ -148,7 +148,7 @@ def _build() -> typer.Typer:
         name="domains",
         help="Names under which people reach applications; without a command it lists them.",
     )
-    made.command(epilog=EPILOG)(authority.authority)
+    made.command(epilog=EPILOG)(ca.authority)
     made.add_typer(_group(ls=apps.ls), name="apps", help="Lists all applications.")
     made.add_typer(
         _group(ls=providers.ls, add=providers.add, test=providers.test, rm=providers.rm),

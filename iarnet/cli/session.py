@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from iarnet.cli.show import Show
-from iarnet.config import Loaded, Settings, load_settings
+from iarnet.cli.output import Show
+from iarnet.config.settings import Loaded, Settings, load_settings
 from iarnet.errors import InvalidConfig, NodeUnreachable, Unauthorized
 
 if TYPE_CHECKING:

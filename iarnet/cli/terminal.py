@@ -13,9 +13,9 @@ from contextlib import contextmanager, nullcontext, suppress
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection
 
-from iarnet.channels import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, message
 from iarnet.cli.client import problem
 from iarnet.errors import NodeUnreachable
+from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, message
 
 _READ = 1 << 16
 

@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 
-from iarnet.models.change import SelectRequest
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
@@ -11,6 +10,7 @@ from iarnet.models.placement import Demand
 from iarnet.models.plan import Operation
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.workflow_io import SelectRequest
 
 
 def demand(component: Component, home: str | None) -> Demand:

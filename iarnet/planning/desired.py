@@ -10,7 +10,7 @@ from iarnet.models.container import File, is_address
 from iarnet.models.edge import Edge
 from iarnet.models.image import made_here
 from iarnet.models.instance import InstanceSpec, PortBinding
-from iarnet.planning.addresses import told
+from iarnet.planning.public_urls import told
 from iarnet.secrets.base import made_for
 
 Given = TypeVar("Given", EnvVar, File)

@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration
 from iarnet.providers.base import Provider, SecretReader
-from iarnet.providers.docker.companion import Base
 from iarnet.providers.docker.connection import Connection, TlsFiles
+from iarnet.providers.docker.gateway_container import Base
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker.ssh import SshLogin, SshTunnel
 

@@ -5,9 +5,9 @@ import posixpath
 import tarfile
 from collections.abc import Generator, Iterable, Iterator
 
-from iarnet.sources.links import stays_inside
-from iarnet.sources.listing import Item
+from iarnet.sources.ls_tree import Item
 from iarnet.sources.objects import GitTree, Objects
+from iarnet.sources.symlinks import stays_inside
 
 _CHUNK = 1024 * 1024
 _LONGEST = 4096

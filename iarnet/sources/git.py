@@ -14,10 +14,11 @@ from pydantic import TypeAdapter, ValidationError
 from iarnet.errors import IarnetError, InvalidInput, Missing, NotFound, RefNotFound, SourceError, SourceTooLarge
 from iarnet.models.base import AppName
 from iarnet.models.source import GitSource, Source
+from iarnet.observability.tracing import traced
 from iarnet.secrets.base import Secrets
 from iarnet.sources.archive import tar_stream
-from iarnet.sources.environment import GitProgram, environment
-from iarnet.sources.failures import local_failure
+from iarnet.sources.git_env import GitProgram, environment
+from iarnet.sources.git_errors import local_failure
 from iarnet.sources.objects import GitTree, Objects
 from iarnet.sources.process import run
 from iarnet.sources.quarantine import Quarantine
@@ -25,7 +26,6 @@ from iarnet.sources.refs import find_commit, preferred
 from iarnet.sources.remote import Remote, Remotes, Rules
 from iarnet.sources.submodules import absolute_url, submodule_urls
 from iarnet.sources.url import check_ref, is_commit
-from iarnet.tracing import traced
 
 _APP: TypeAdapter[str] = TypeAdapter(AppName)
 _DEPTHS = (1, 50, 1000, None)

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, cast
 
 from iarnet.errors import Missing, NotFound, SourceError, SourceTooLarge
-from iarnet.sources import listing
-from iarnet.sources.listing import Item
+from iarnet.sources import ls_tree
+from iarnet.sources.ls_tree import Item
 
 if TYPE_CHECKING:
     from git import Repo
@@ -81,13 +81,13 @@ class Objects:
         """All files, links and submodules, those of fetched submodules among them, sorted by path; git looks up their
         sizes one by one. Raises `SourceTooLarge`."""
         found = self._listings(tree, limit, "-l")
-        return sorted((i for prefix, lines in found for i in listing.items(lines, prefix)), key=lambda i: i.path)
+        return sorted((i for prefix, lines in found for i in ls_tree.items(lines, prefix)), key=lambda i: i.path)
 
     def files(self, tree: str, *, limit: int) -> dict[str, str]:
         """Path -> line of its listing, of the regular files alone, in no order. Raises `SourceTooLarge`."""
         found: dict[str, str] = {}
         for prefix, lines in self._listings(tree, limit):
-            found |= listing.files(lines, prefix)
+            found |= ls_tree.files(lines, prefix)
         return found
 
     def sizes(self, shas: Sequence[str]) -> list[int]:
@@ -129,9 +129,9 @@ class Objects:
 
     def _listings(self, tree: str, limit: int, *options: str, prefix: str = "") -> list[tuple[str, list[str]]]:
         """The tree's, and those of submodules that were fetched, each with what is in front of its paths."""
-        lines = listing.lines(self._output(limit, "ls-tree", "-r", "-z", "--full-tree", *options, tree))
+        lines = ls_tree.lines(self._output(limit, "ls-tree", "-r", "-z", "--full-tree", *options, tree))
         found = [(prefix, lines)]
-        for line in listing.submodules(lines):
+        for line in ls_tree.submodules(lines):
             meta, _, path = line.partition("\t")
             inner = self.tree_of(meta.split()[2])
             if inner:
@@ -205,7 +205,7 @@ class GitTree:
 
     def read(self, path: str, limit: int = 1_000_000) -> bytes | None:
         line = self._files.get("/".join(_parts(path)))
-        return None if line is None else self.objects.start_of(listing.sha(line), limit)
+        return None if line is None else self.objects.start_of(ls_tree.sha(line), limit)
 
     def read_all(self, paths: Sequence[str]) -> list[bytes]:
         return self.objects.contents(self._shas(paths))
@@ -226,7 +226,7 @@ class GitTree:
         self.objects.close()
 
     def _shas(self, paths: Sequence[str]) -> list[str]:
-        return [listing.sha(self._files[path]) for path in paths]
+        return [ls_tree.sha(self._files[path]) for path in paths]
 
     @cached_property
     def _files(self) -> dict[str, str]:

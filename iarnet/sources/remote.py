@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, Missing, RepositoryNotFound, SourceError
 from iarnet.secrets.base import Secrets, holding
-from iarnet.sources.environment import GitProgram, Settings, environment, pinned, ssh_command
-from iarnet.sources.failures import failure, is_redirect, is_unknown_object, not_in_git
-from iarnet.sources.hosts import addresses_of, refuse_private
+from iarnet.sources.git_env import GitProgram, Settings, environment, pinned, ssh_command
+from iarnet.sources.git_errors import failure, is_redirect, is_unknown_object, not_in_git
 from iarnet.sources.process import Finished, run
+from iarnet.sources.ssrf_guard import addresses_of, refuse_private
 from iarnet.sources.url import RepositoryUrl, parse_url
 
 _HOPS = 4

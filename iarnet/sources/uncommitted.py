@@ -3,7 +3,7 @@
 import tempfile
 from pathlib import Path
 
-from iarnet.sources.environment import GitProgram, environment
+from iarnet.sources.git_env import GitProgram, environment
 from iarnet.sources.process import run
 
 _PLACES = ("index", "objects", "info/exclude")

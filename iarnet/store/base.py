@@ -11,7 +11,6 @@ from typing import Protocol
 
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppStatus, Event, Revision, Settings
-from iarnet.models.change import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import Lease, Place
@@ -20,6 +19,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource, Source
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
+from iarnet.models.workflow_io import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 
 Clock = Callable[[], datetime]
 

@@ -7,8 +7,8 @@ from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
 
 from iarnet.errors import NotFound, StaleEpoch
 from iarnet.models.app import App, AppStatus
-from iarnet.models.change import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.models.plan import Cause, Plan
+from iarnet.models.workflow_io import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.store.apps import change_app, create_app, delete_app, read_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database

@@ -8,9 +8,9 @@ from sqlalchemy.exc import ArgumentError
 from iarnet.errors import InvalidConfig, Missing
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.schema import upgrade
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import Sqlite
+from iarnet.store.upgrade import upgrade
 
 
 async def open_store(url: str, clock: Clock) -> SqlStore:

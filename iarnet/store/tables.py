@@ -15,13 +15,13 @@ from sqlalchemy import (
 
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Event, Revision, Settings
-from iarnet.models.change import ChangeRequest, Failure, Progress
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.source import GitSource, Source
 from iarnet.models.traffic import Endpoint, Route, Service
+from iarnet.models.workflow_io import ChangeRequest, Failure, Progress
 from iarnet.store.columns import Document, Moment
 
 metadata = MetaData(

@@ -7,7 +7,7 @@ from iarnet.errors import Conflict, ProviderError, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
 from iarnet.providers.base import ImageSource
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 
 T = TypeVar("T")
 Fault = Literal[

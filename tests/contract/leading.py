@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Any
 
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import Service
 from iarnet.providers.base import Provider

@@ -16,12 +16,12 @@ from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import Provider
-from iarnet.providers.docker.companion import Base
 from iarnet.providers.docker.connection import Connection
+from iarnet.providers.docker.gateway_container import Base
 from iarnet.providers.docker.names import Names
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker.spec import OWNER, container
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.docker_engine import IMAGE, engine_url, said, sweep, swept
 from tests.contract.reaches import Reach
 

@@ -16,16 +16,16 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 from hypothesis.stateful import run_state_machine_as_test as run_machine
 from temporalio.testing import ActivityEnvironment
 
-from activities.deploying import Deploying
+from activities.instances import Deploying
 from iarnet.errors import Conflict, ProviderError, SpecMismatch, StaleEpoch
-from iarnet.models.change import Begin
+from iarnet.models.activity_io import Effect
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import Lease
 from iarnet.models.plan import Operation
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.work import Effect
-from iarnet.providers.memory import MemoryProvider
+from iarnet.models.workflow_io import Begin
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.base import Store
 from tests.contract.faulty import Fault, Faulty, Killed
 from tests.contract.leading import Led, One, untold

@@ -26,7 +26,7 @@ from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import Belonging
 from iarnet.models.resources import Resources
 from iarnet.providers.base import Execution, Provider
-from iarnet.providers.ended import ended
+from iarnet.providers.exec_result import ended
 from tests.contract.docker_engine import engine_url
 from tests.contract.provider_worlds import (
     PORT,

@@ -9,12 +9,12 @@ import api.app  # noqa: F401
 import iarnet.analysis.ecosystems.catalog
 import iarnet.analysis.engine
 import iarnet.cli.main
-import iarnet.store.migrating  # noqa: F401
+import iarnet.store.alembic_runner  # noqa: F401
 import tests.e2e.forked  # noqa: F401
-import workers.envoy
-import workers.node  # noqa: F401
-from iarnet import garbage
+import workers.node
+import workers.wiring.local_envoy  # noqa: F401
+from iarnet.runtime import gc_tuning
 
 # A search for garbage touches all that it looks at, and what is touched is copied for the new process.
 gc.collect()
-garbage.settle()
+gc_tuning.settle()

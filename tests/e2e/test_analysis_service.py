@@ -7,8 +7,8 @@ from typing import Any
 import grpc
 import pytest
 
-from iarnet.analysers import messages, reading
 from iarnet.analysis.document import document
+from iarnet.analysis_service import proto_mapping, response_parser
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, example
 
@@ -52,9 +52,9 @@ def here(node: NodeProcess, shop: Repository) -> dict[str, Any]:
 def over_grpc(node: NodeProcess, path: str) -> dict[str, Any]:
     metadata = [("authorization", f"Bearer {node.token}")]
     with grpc.insecure_channel(node.environment["IARNET_PEER_LISTEN_ADDR"]) as channel:
-        call = channel.unary_unary(messages.METHOD)
-        answer = call(messages.request(path), metadata=metadata, timeout=60)
-    return document(reading.analysis(messages.answered(answer)))
+        call = channel.unary_unary(proto_mapping.METHOD)
+        answer = call(proto_mapping.request(path), metadata=metadata, timeout=60)
+    return document(response_parser.analysis(proto_mapping.answered(answer)))
 
 
 def test_a_repository_that_is_not_imported(node: NodeProcess, shop: Repository, here: dict[str, Any]) -> None:

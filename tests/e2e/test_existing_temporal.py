@@ -16,7 +16,7 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.config import load_settings
+from iarnet.config.settings import load_settings
 from iarnet.errors import IarnetError, Missing
 from tests.contract import postgres
 from tests.e2e.busybox import application, server
@@ -24,7 +24,7 @@ from tests.e2e.elsewhere import line
 from tests.e2e.engine import left
 from tests.e2e.harness import PROGRAMS, NodeProcess, node, until
 from tests.integration.remote_engine import Authority, mutual_tls
-from workers.temporal import connection
+from workers.temporal.client import connection
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 

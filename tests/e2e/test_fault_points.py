@@ -16,8 +16,8 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.faults import POINTS
 from iarnet.planning.batches import MANY
+from iarnet.runtime.fault_injection import POINTS
 from tests.contract.docker_engine import IMAGE, swept
 from tests.e2e.busybox import described, worker
 from tests.e2e.engine import at, left

@@ -14,7 +14,7 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.gateway.place import place
+from iarnet.gateway.envoy.process.paths import place
 from tests.contract.docker_engine import swept
 from tests.e2e.busybox import application, described, server
 from tests.e2e.harness import NodeProcess, until

@@ -13,7 +13,7 @@ from pathlib import Path
 import docker
 import pytest
 
-from activities.deploying import _DRAIN_S
+from activities.instances import _DRAIN_S
 from tests.contract.docker_engine import swept
 from tests.e2e.busybox import application, component, described, worker
 from tests.e2e.engine import at

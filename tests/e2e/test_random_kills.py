@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from chaos.disk import on_small_disk
-from chaos.storm import Outcome, storm
-from chaos.storms import WORLDS
+from chaos.runner import Outcome, storm
+from chaos.scenarios import WORLDS
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
 

@@ -16,7 +16,7 @@ from tests.e2e.harness import Done, NodeProcess, until
 from tests.e2e.repository import repository
 from tests.replay.incompatible import DeployApp
 from workers.converter import CONVERTER
-from workers.replaying import replay
+from workers.temporal.replay import replay
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 

@@ -15,12 +15,12 @@ import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
 
-from iarnet.config import load_settings
-from iarnet.providers.memory import MemoryProvider
+from iarnet.config.settings import load_settings
+from iarnet.providers.memory.provider import MemoryProvider
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import HTTP, NodeProcess, until
-from workers import data_directory, mode
 from workers.node import running
+from workers.process import data_directory, mode
 
 pytestmark = pytest.mark.e2e
 

@@ -16,14 +16,14 @@ from typing import Any
 
 import httpx
 
-from iarnet.gateway import process
-from iarnet.gateway.admin import Admin
-from iarnet.gateway.envoy import EnvoyGateway
-from iarnet.gateway.named import Ports
-from iarnet.gateway.names import Names
-from iarnet.gateway.place import Place, place
-from iarnet.gateway.process import Envoy
-from iarnet.gateway.xds import AdsServer
+from iarnet.gateway.envoy.config.virtual_hosts import Ports
+from iarnet.gateway.envoy.domains import Names
+from iarnet.gateway.envoy.gateway import EnvoyGateway
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.process.local import Envoy
+from iarnet.gateway.envoy.process.paths import Place, place
+from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.models.instance import Instance
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import EndpointLoad, Service
@@ -183,7 +183,7 @@ class GatewayWorld:
 
     async def close(self) -> None:
         await self.gateway.aclose()
-        await process.stop(self.where)
+        await local.stop(self.where)
         for replica in self._replicas:
             await replica.stop()
         await self.store.aclose()
@@ -209,7 +209,7 @@ class GatewayWorld:
 @asynccontextmanager
 async def gateway_world(folder: Path) -> AsyncIterator[GatewayWorld]:
     where = place(folder / "gateway")
-    envoy = await process.start(where, concurrency=2)
+    envoy = await local.start(where, concurrency=2)
     store = await new_store(folder / "iarnet.db", lambda: datetime.now(UTC))
     world = GatewayWorld(store, where, envoy)
     try:

@@ -14,7 +14,7 @@ from typing import Any
 
 import httpx
 
-from iarnet.certificates.authority import OwnAuthority
+from iarnet.certificates.internal_ca import OwnAuthority
 from iarnet.models.domains import Challenge
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.conftest import missing

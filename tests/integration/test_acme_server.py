@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from iarnet.certificates.acme_server import AcmeServer
+from iarnet.certificates.acme_issuer import AcmeServer
 from iarnet.errors import (
     AuthorityError,
     AuthorityRefused,

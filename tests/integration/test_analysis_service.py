@@ -21,16 +21,16 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 from structlog.testing import capture_logs
 
-from iarnet.analysers import messages, reading
-from iarnet.analysers.base import is_final
-from iarnet.analysers.built_in import BuiltIn
-from iarnet.analysers.external import ExternalAnalyser
-from iarnet.analysers.projects import Projects
-from iarnet.analysers.scratch import Scratch
 from iarnet.analysis.document import document
 from iarnet.analysis.engine import analyze
-from iarnet.config import Settings
-from iarnet.config_sections import Grpc, GrpcTls
+from iarnet.analysis_service import proto_mapping, response_parser
+from iarnet.analysis_service.base import is_final
+from iarnet.analysis_service.grpc_client import ExternalAnalyser
+from iarnet.analysis_service.local import BuiltIn
+from iarnet.analysis_service.project_paths import Projects
+from iarnet.analysis_service.temp_dirs import Scratch
+from iarnet.config.sections import Grpc, GrpcTls
+from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
 from iarnet.models.source import GitSource
 from iarnet.rpc.analysis_pb2 import CodeAnalysisRequest, CodeAnalysisResponse
@@ -40,7 +40,7 @@ from tests.e2e.harness import until
 from tests.e2e.repository import EXAMPLES, example
 from tests.signing import Signer
 from tests.stores import new_store
-from workers.answering import answering
+from workers.process.grpc_server import answering
 
 TOKEN = "correct-horse"
 PROJECT = "go-hello"
@@ -83,7 +83,7 @@ def _written(settings: Settings) -> str:
 
 async def ask(channel: grpc.aio.Channel, path: str, token: str = TOKEN, **told: str) -> CodeAnalysisResponse:
     call = channel.unary_unary(
-        messages.METHOD, CodeAnalysisRequest.SerializeToString, CodeAnalysisResponse.FromString
+        proto_mapping.METHOD, CodeAnalysisRequest.SerializeToString, CodeAnalysisResponse.FromString
     )
     request = CodeAnalysisRequest(project_path=path, **told)
     metadata = [("authorization", f"Bearer {token}")] if token else []
@@ -93,7 +93,7 @@ async def ask(channel: grpc.aio.Channel, path: str, token: str = TOKEN, **told: 
 
 async def test_it_says_what_the_analysis_says(channel: grpc.aio.Channel) -> None:
     answer = await ask(channel, PROJECT, language="Go")
-    found = reading.analysis(messages.answered(answer.SerializeToString()))
+    found = response_parser.analysis(proto_mapping.answered(answer.SerializeToString()))
     assert document(found) == document(analyze(FolderTree(EXAMPLES / PROJECT)))
 
 

@@ -23,11 +23,17 @@ from temporalio.testing import WorkflowEnvironment
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from api.app import create_app
-from api.services import Services
+from api.context import Services
 from iarnet.errors import InstanceExited, NotFound, NothingToRun
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Event, Revision
-from iarnet.models.change import (
+from iarnet.models.component import Component
+from iarnet.models.edge import Edge
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.plan import Plan
+from iarnet.models.provider import ProviderHealth, ProviderRegistration
+from iarnet.models.source import GitSource, Source
+from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
     Begin,
@@ -41,14 +47,8 @@ from iarnet.models.change import (
     ReplayReport,
     RestartRequest,
 )
-from iarnet.models.component import Component
-from iarnet.models.edge import Edge
-from iarnet.models.instance import InstanceSpec
-from iarnet.models.plan import Plan
-from iarnet.models.provider import ProviderHealth, ProviderRegistration
-from iarnet.models.source import GitSource, Source
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.base import Store
 from tests.contract.store import values

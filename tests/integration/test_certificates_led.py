@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.certifying import Certifying
-from iarnet.certificates.acme_server import AcmeServer
-from iarnet.certificates.authority import OwnAuthority
+from activities.certificates import Certifying
+from iarnet.certificates.acme_issuer import AcmeServer
+from iarnet.certificates.internal_ca import OwnAuthority
+from iarnet.models.activity_io import Issue, Issued
 from iarnet.models.domains import Certificate, Domain
-from iarnet.models.work import Issue, Issued
 from tests.integration.gateway_world import GatewayWorld, gateway_world
 from tests.integration.pebble_world import PebbleWorld, pebble_world
 from workers.node import clock

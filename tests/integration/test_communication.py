@@ -11,12 +11,12 @@ import pytest
 from temporalio.client import Client
 
 from api.app import create_app
-from api.services import Services
-from iarnet.gateway import process
+from api.context import Services
+from iarnet.gateway.envoy.process import local
 from iarnet.models.app import Revision
-from iarnet.models.change import Begin
 from iarnet.models.component import Component, Port
-from iarnet.providers.memory import MemoryProvider
+from iarnet.models.workflow_io import Begin
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.integration.gateway_world import GatewayWorld, Load, Replica, gateway_world
 from tests.unit.api.conftest import BASE, TOKEN, OneProvider, analyze, forget, refuse, replay
@@ -127,7 +127,7 @@ async def test_without_envoy_a_write_is_taken_back(
     monkeypatch.setattr("api.routes.communication._WITHIN_S", 0.2)
     monkeypatch.setattr("api.routes.communication._BACK_WITHIN_S", 0.0)
     first, second = await world.replica(), await world.replica(1)
-    await process.stop(world.where)
+    await local.stop(world.where)
     body = {"app": "shop", "component": "api", "to": [{"component": "api", "revision": 2}]}
     for call in (
         client.post(f"{V1}/routes", json=body),
@@ -137,7 +137,7 @@ async def test_without_envoy_a_write_is_taken_back(
         assert (answer.status_code, answer.json()["code"]) == (503, "GatewayUnavailable")
     assert await world.store.traffic.routes() == []
     assert {e.weight for e in await world.store.traffic.endpoints()} == {100}
-    world.envoy = await process.start(world.where)
+    world.envoy = await local.start(world.where)
     await world.gateway.refresh("shop")
     assert set(await _asked(world, "/", {})) == {first.name, second.name}
 

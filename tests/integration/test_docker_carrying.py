@@ -17,7 +17,7 @@ import pytest
 
 from iarnet.errors import ImageUnavailable, ProviderUnavailable
 from iarnet.providers.base import Provider
-from iarnet.providers.docker.saved import CARRIED, SavedImage
+from iarnet.providers.docker.image_archive import CARRIED, SavedImage
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.contract.provider_worlds import Archive, DockerWorld, docker_world, spec_of
 from tests.contract.reaches import reach

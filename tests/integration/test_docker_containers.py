@@ -9,8 +9,8 @@ from iarnet.errors import ProviderRefused
 from iarnet.models.component import Volume
 from iarnet.models.container import Container, File, Ulimit
 from iarnet.models.instance import LogQuery
-from iarnet.providers.docker.commands import NO_SUCH_PROGRAM
-from iarnet.providers.ended import ended
+from iarnet.providers.docker.exec import NO_SUCH_PROGRAM
+from iarnet.providers.exec_result import ended
 from tests.contract.provider_worlds import DockerWorld, docker_world, eventually, spec_of
 
 pytestmark = pytest.mark.docker

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
+from iarnet.providers.docker.client import Engine
 from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.engine import Engine
 from tests.contract.docker_engine import engine_url
 from tests.e2e.cut_engine import way_to
 from tests.unit.activities.test_patience import interceptor, is_final

@@ -21,6 +21,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
+from iarnet.monitoring.address_repair import Addresses
 from iarnet.providers.docker.connection import Connection
 from iarnet.providers.docker.network import candidates
 from iarnet.providers.docker.provider import DockerProvider
@@ -38,7 +39,6 @@ from tests.contract.provider_worlds import (
 )
 from tests.integration.remote_engine import relay
 from tests.stores import new_store
-from workers.addresses import Addresses
 
 pytestmark = pytest.mark.docker
 

@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.reconciliation import Belonging
-from iarnet.providers.docker.companion import MADE_OF
+from iarnet.providers.docker.gateway_container import MADE_OF
 from iarnet.providers.docker.names import Names
 from iarnet.providers.docker.spec import APP, EPOCH, NAME, OWNER, labels
 from tests.contract.docker_engine import IMAGE

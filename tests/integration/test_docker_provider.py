@@ -29,8 +29,8 @@ from iarnet.models.instance import InstanceSpec, Listener, LogQuery, PortBinding
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.models.resources import MIB, Resources
 from iarnet.providers.base import Provider
-from iarnet.providers.docker.companion import Base
 from iarnet.providers.docker.connection import Connection
+from iarnet.providers.docker.gateway_container import Base
 from iarnet.providers.docker.images import Images
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.docker.spec import OWNER

@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.analyzing import Analyzing
-from iarnet.analysers.base import FELL_BACK
-from iarnet.analysers.built_in import BuiltIn
-from iarnet.analysers.external import ExternalAnalyser
-from iarnet.analysers.scratch import Scratch
+from activities.analysis import Analyzing
 from iarnet.analysis.engine import analyze
+from iarnet.analysis_service.base import FELL_BACK
+from iarnet.analysis_service.grpc_client import ExternalAnalyser
+from iarnet.analysis_service.local import BuiltIn
+from iarnet.analysis_service.temp_dirs import Scratch
 from iarnet.models.analysis import Analysis
-from iarnet.models.change import AnalyzeRequest
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import AnalyzeRequest
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore
 from tests.e2e.repository import Repository, repository

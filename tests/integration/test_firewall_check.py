@@ -14,10 +14,10 @@ import docker
 import psutil
 import pytest
 
-from iarnet.cli.check import Check, Machine
-from iarnet.cli.checks_engine import engine_checks
-from iarnet.cli.checks_firewall import LABEL
-from iarnet.config import load_settings
+from iarnet.cli.doctor.docker import engine_checks
+from iarnet.cli.doctor.firewall import LABEL
+from iarnet.cli.doctor.result import Check, Machine
+from iarnet.config.settings import load_settings
 from iarnet.providers.docker.interfaces import interfaces
 from tests.conftest import missing
 from tests.contract.docker_engine import engine_url

@@ -11,8 +11,8 @@ import psutil
 import pytest
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway import process
-from iarnet.gateway.resources import resources
+from iarnet.gateway.envoy.config.resources import resources
+from iarnet.gateway.envoy.process import local
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Backend, Route, Service
 from tests.integration.gateway_world import (
@@ -39,7 +39,7 @@ async def world(tmp_path: Path) -> AsyncIterator[GatewayWorld]:
 async def test_a_killed_envoy_comes_back_with_the_same_configuration(world: GatewayWorld) -> None:
     await world.serve()
     first = await world.replica()
-    keeping = asyncio.create_task(process.keep(world.where, world.envoy, concurrency=2))
+    keeping = asyncio.create_task(local.keep(world.where, world.envoy, concurrency=2))
     try:
         os.kill(world.envoy.pid, signal.SIGKILL)
         killed = time.perf_counter()
@@ -115,8 +115,8 @@ async def test_what_was_removed_while_the_node_was_away_goes(world: GatewayWorld
 
 
 async def test_a_change_without_envoy_is_unavailable(world: GatewayWorld, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy._SETTLE_S", 0.2)
-    await process.stop(world.where)
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 0.2)
+    await local.stop(world.where)
     with pytest.raises(GatewayUnavailable, match="No Envoy is connected"):
         await world.serve()
 
@@ -171,8 +171,8 @@ async def test_what_is_published_at_all_addresses_may_have_the_port_that_a_neigh
         for address in ("127.0.0.1", "127.0.0.9"):
             _, user = await asyncio.open_connection(address, port)
             user.close()
-        await process.stop(world.where)
-        world.envoy = await process.start(world.where)
+        await local.stop(world.where)
+        world.envoy = await local.start(world.where)
         await eventually_answered(world.url, first.name)
 
 
@@ -187,14 +187,14 @@ async def test_a_new_app_that_is_refused_leaves_nothing(world: GatewayWorld) -> 
 async def test_a_port_lost_while_both_were_away_costs_only_itself(
     world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.xds._AGAIN_S", 0.2)
+    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._AGAIN_S", 0.2)
     published = free_port()
     await world.serve(world.service(host_port=published))
     first = await world.replica()
     await world.node_ends()
-    await process.stop(world.where)
+    await local.stop(world.where)
     taken = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", published)
-    world.envoy = await process.start(world.where)
+    world.envoy = await local.start(world.where)
     await world.node_begins()
     await eventually_answered(world.url, first.name)
 
@@ -220,7 +220,7 @@ async def test_a_changed_protocol_is_taken_over_with_the_same_endpoints(world: G
 
 
 async def test_a_thousand_services(world: GatewayWorld, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy._SETTLE_S", 120.0)
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 120.0)
     apps = [f"app{n}" for n in range(350)]
     for app in apps:
         await world.store.apps.create(app, GitSource(url="https://example.org/app.git"))

@@ -8,8 +8,8 @@ import grpc
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway import process
-from iarnet.gateway.clusters import IDLE_S
+from iarnet.gateway.envoy.config.clusters import IDLE_S
+from iarnet.gateway.envoy.process import local
 from iarnet.models.component import HealthCheck
 from tests.integration.gateway_world import (
     GIT,
@@ -261,7 +261,7 @@ async def test_a_connection_outlives_the_suspicion_of_its_instance(world: Gatewa
 async def test_what_does_not_pass_the_check_is_not_admitted(
     world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy._SETTLE_S", 0.5)
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 0.5)
     await world.serve(world.service(health=http("/ill", timeout_s=0.2)))
     first = await world.replica(admitted=False)
     first.ill = True
@@ -297,8 +297,8 @@ async def test_an_envoy_that_comes_back_waits_for_nobody_who_hangs(world: Gatewa
     hung.go.set()
     await world.gateway.admit(instance(hung, app="app0"))
     hung.go.clear()
-    await process.stop(world.where)
-    world.envoy = await process.start(world.where)
+    await local.stop(world.where)
+    world.envoy = await local.start(world.where)
 
     async def all_are_back() -> bool:
         return {await ask(f"http://127.3.0.{n + 1}:{world.port}") for n in range(4)} == {hung.name, "503"}
@@ -333,9 +333,9 @@ async def test_the_next_node_knows_who_hangs(world: GatewayWorld) -> None:
 async def test_the_next_envoy_tells_who_hangs(world: GatewayWorld) -> None:
     await world.serve(world.service(health=HANGS))
     first, second = await well(world), await well(world, 1)
-    await process.stop(world.where)
+    await local.stop(world.where)
     first.go.clear()
-    world.envoy = await process.start(world.where)
+    world.envoy = await local.start(world.where)
     await eventually_silent(world, first)
     assert (await world.gateway.checks())[second.name]
 
@@ -343,7 +343,7 @@ async def test_the_next_envoy_tells_who_hangs(world: GatewayWorld) -> None:
 async def test_a_journal_that_is_begun_anew_loses_nobody(
     world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.transitions._LONGEST", 1)
+    monkeypatch.setattr("iarnet.gateway.envoy.stats.health_events._LONGEST", 1)
     await world.serve(world.service(health=HANGS))
     first, second = await well(world), await well(world, 1)
     for _ in range(2):

@@ -14,7 +14,7 @@ import httpx
 import pytest
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway import process
+from iarnet.gateway.envoy.process import local
 from iarnet.models.component import HealthCheck
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.traffic import Backend, Route
@@ -336,11 +336,11 @@ async def test_a_certificate_that_is_recorded_and_not_used_is_told(named: Named)
     await named.certify(pair=(SIGNER.sign(SHOP)[0], SIGNER.sign(SHOP)[1]))
     told = await unanswered()
     assert (list(told), "can't be used" in told[SHOP]) == ([SHOP], True)
-    await process.stop(named.world.where)
+    await local.stop(named.world.where)
     with pytest.raises(GatewayUnavailable):
         await asyncio.wait_for(named.certify(), 2 * WITHIN_S)
     assert await unanswered() == {SHOP: ""}
-    await process.start(named.world.where)
+    await local.start(named.world.where)
     await named.world.gateway.refresh("shop")
     assert await unanswered() == {}
 
@@ -387,7 +387,7 @@ async def test_routes_hold_for_names_and_a_change_of_them_loses_nothing(named: N
 async def test_a_port_that_is_held_is_named_and_opened_once_it_is_free(
     named: Named, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.xds._AGAIN_S", 0.2)
+    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._AGAIN_S", 0.2)
     replica = await named.world.replica()
     port = named.world.names.https
     holder = await asyncio.start_server(lambda *_: None, "127.0.0.1", port)
@@ -414,9 +414,9 @@ async def test_a_port_lost_while_both_were_away_is_no_reason_to_refuse_a_route(n
     replica = await world.replica()
     await named.add(plain=True)
     await world.node_ends()
-    await process.stop(world.where)
+    await local.stop(world.where)
     holder = await asyncio.start_server(lambda *_: None, "127.0.0.1", world.names.http)
-    await process.start(world.where)
+    await local.start(world.where)
     await world.node_begins()
 
     async def known() -> bool:
@@ -441,10 +441,10 @@ async def test_a_name_that_envoy_refuses_keeps_nothing_from_the_others(named: Na
     for host in ("a.example.org", "b.example.org"):
         await named.add(host, app="other", plain=True)
     await world.node_ends()
-    await process.stop(world.where)
+    await local.stop(world.where)
     to, refused = (Backend(component="api"),), {"not\na name": "x"}
     await world.store.traffic.put_route(Route(id="r", app="other", component="api", to=to, headers=refused))
-    await process.start(world.where)
+    await local.start(world.where)
     await world.node_begins()
 
     async def known() -> bool:

@@ -11,9 +11,10 @@ import psutil
 import pytest
 
 from iarnet.errors import Missing
-from iarnet.gateway import access_log, process
-from iarnet.gateway.admin import Admin
-from iarnet.gateway.place import Place, place
+from iarnet.gateway.envoy.config import access_log
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.process.paths import Place, place
 from tests.integration.gateway_world import Load, ask, eventually, gateway_world
 
 
@@ -21,32 +22,32 @@ from tests.integration.gateway_world import Load, ask, eventually, gateway_world
 async def where(tmp_path: Path) -> AsyncIterator[Place]:
     made = place(tmp_path / "gateway")
     yield made
-    await process.stop(made)
+    await local.stop(made)
 
 
 async def test_it_is_adopted_by_the_next_node_and_ends_when_it_is_told(where: Place) -> None:
-    envoy = await process.start(where)
-    assert await process.start(place(where.directory)) == envoy
-    await process.stop(where)
+    envoy = await local.start(where)
+    assert await local.start(place(where.directory)) == envoy
+    await local.stop(where)
     assert not psutil.pid_exists(envoy.pid) or psutil.Process(envoy.pid).status() == psutil.STATUS_ZOMBIE
     assert not where.record.exists()
 
 
 @pytest.mark.parametrize("recorded", [True, False])
 async def test_one_whose_sockets_were_cleared_gives_way(where: Place, recorded: bool) -> None:
-    lost = await process.start(where)
+    lost = await local.start(where)
     where.admin.unlink()
     if not recorded:
         where.record.unlink()
-    assert await process.start(where) != lost
+    assert await local.start(where) != lost
     admin = Admin(where.admin)
     assert await admin.answers()
     await admin.aclose()
 
 
 async def test_it_is_started_again_when_it_ends(where: Place) -> None:
-    envoy = await process.start(where)
-    keeping = asyncio.create_task(process.keep(where, envoy))
+    envoy = await local.start(where)
+    keeping = asyncio.create_task(local.keep(where, envoy))
     try:
         os.kill(envoy.pid, signal.SIGKILL)
         admin = Admin(where.admin)
@@ -58,11 +59,11 @@ async def test_it_is_started_again_when_it_ends(where: Place) -> None:
 
 
 async def test_its_log_is_begun_anew_when_it_is_long(where: Place, monkeypatch: pytest.MonkeyPatch) -> None:
-    envoy = await process.start(where)
-    monkeypatch.setattr("iarnet.gateway.process._LOG_BYTES", 10_000)
+    envoy = await local.start(where)
+    monkeypatch.setattr("iarnet.gateway.envoy.process.local._LOG_BYTES", 10_000)
     with where.log.open("ab") as file:
         file.write(b"x" * 20_000)
-    keeping = asyncio.create_task(process.keep(where, envoy))
+    keeping = asyncio.create_task(local.keep(where, envoy))
     try:
         await eventually(lambda: where.log.stat().st_size < 10_000)
     finally:
@@ -70,7 +71,7 @@ async def test_its_log_is_begun_anew_when_it_is_long(where: Place, monkeypatch: 
 
 
 async def test_its_files_stay_short_while_there_is_no_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.process._FILE_BYTES", 50_000)
+    monkeypatch.setattr("iarnet.gateway.envoy.process.local._FILE_BYTES", 50_000)
     async with gateway_world(tmp_path) as world:
         admin, path = Admin(world.where.admin), world.where.access_log
         await access_log.set_share(admin, 1.0)
@@ -81,7 +82,7 @@ async def test_its_files_stay_short_while_there_is_no_node(tmp_path: Path, monke
             await load.more()
         assert load.failed == []
         assert path.stat().st_size == 50_000
-        monkeypatch.setattr("iarnet.gateway.access_log._BYTES", 40_000)
+        monkeypatch.setattr("iarnet.gateway.envoy.config.access_log._BYTES", 40_000)
         keeping = asyncio.create_task(access_log.keep_short(path, admin))
         await eventually(lambda: path.with_name("access.log.1").exists() and path.exists())
         keeping.cancel()
@@ -91,7 +92,7 @@ async def test_its_files_stay_short_while_there_is_no_node(tmp_path: Path, monke
 
 
 async def test_only_we_may_use_its_sockets(where: Place) -> None:
-    await process.start(where)
+    await local.start(where)
     assert where.admin.stat().st_mode & 0o077 == 0
     assert where.sockets.stat().st_mode & 0o077 == 0
 
@@ -112,9 +113,9 @@ async def test_a_place_may_be_deeper_than_a_socket_can_be(tmp_path: Path) -> Non
         assert deep.sockets != deep.directory
         assert deep.sockets == place(deep.directory).sockets
         assert deep.sockets.stat().st_mode & 0o077 == 0
-        await process.start(deep)
+        await local.start(deep)
     finally:
-        await process.stop(deep)
+        await local.stop(deep)
     deep.sockets.chmod(0o755)
     with pytest.raises(Missing, match="only this user"):
         place(deep.directory)
@@ -127,7 +128,7 @@ async def test_a_program_that_ends_is_missing_with_its_last_words(where: Place, 
     program.write_text("#!/bin/sh\necho no such option >&2\nexit 3\n")
     program.chmod(0o755)
     with pytest.raises(Missing, match="exit code 3") as missing:
-        await process.start(where, binary=str(program))
+        await local.start(where, binary=str(program))
     assert missing.value.log[-1] == "no such option"
     with pytest.raises(Missing, match="no Envoy program"):
-        await process.start(where, binary=str(tmp_path / "nothing"))
+        await local.start(where, binary=str(tmp_path / "nothing"))

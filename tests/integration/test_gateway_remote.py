@@ -11,17 +11,17 @@ import docker
 import pytest
 
 from iarnet.errors import ImageUnavailable, SpecMismatch
-from iarnet.gateway import process
-from iarnet.gateway.admin import Admin
-from iarnet.gateway.envoy import EnvoyGateway
-from iarnet.gateway.names import Names
-from iarnet.gateway.place import place
-from iarnet.gateway.process import Envoy
-from iarnet.gateway.remote import ACCESS_LOG, DIRECTORY, RemoteEnvoy
+from iarnet.gateway.envoy.domains import Names
+from iarnet.gateway.envoy.gateway import EnvoyGateway
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.process.local import Envoy
+from iarnet.gateway.envoy.process.paths import place
+from iarnet.gateway.envoy.process.remote import ACCESS_LOG, DIRECTORY, RemoteEnvoy
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderRegistration
-from iarnet.providers.docker.channel import Channel
-from iarnet.providers.docker.companion import Base, Companion
+from iarnet.providers.docker.exec_stream import Channel
+from iarnet.providers.docker.gateway_container import Base, Companion
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry
 from tests.contract.docker_engine import engine_url, swept
@@ -29,7 +29,7 @@ from tests.contract.provider_worlds import PlainSecrets
 from tests.integration.gateway_world import GatewayWorld, Load, ask, eventually
 from tests.integration.remote_engine import Authority, mutual_tls, relay, ssh_host
 from tests.stores import new_store
-from workers.remotes import BASE
+from workers.wiring.remote_gateways import BASE
 
 pytestmark = pytest.mark.docker
 
@@ -121,7 +121,7 @@ async def far_world(companion: Companion, folder: Path) -> AsyncIterator[FarWorl
     """A node that drives it."""
     async with AsyncExitStack() as stack:
         where = place(folder / "gateway")
-        image = await companion.image(Path(process.program()))
+        image = await companion.image(Path(local.program()))
         envoy = RemoteEnvoy(companion, image, where, concurrency=1)
         await envoy.start(replace=True)
         stack.push_async_callback(envoy.aclose)
@@ -190,13 +190,13 @@ async def test_it_is_replaced_only_when_it_may_be(companion: Companion, owner: s
 async def test_an_image_of_its_own_is_taken_as_it_is(
     companion: Companion, owner: str, tmp_path: Path, engine: docker.APIClient
 ) -> None:
-    image = await companion.image(Path(process.program()))
-    assert await companion.image(Path(process.program())) == image
+    image = await companion.image(Path(local.program()))
+    assert await companion.image(Path(local.program())) == image
     async with over_tls(owner, tmp_path, Base(image, whole=True)) as made:
         assert await made.image(tmp_path / "there is none") == image
     async with over_tls(owner, tmp_path, Base("iarnet-test/missing:1"), able=False) as made:
         with pytest.raises(ImageUnavailable, match="missing"):
-            await made.image(Path(process.program()))
+            await made.image(Path(local.program()))
 
 
 async def test_what_is_not_ours_is_left_alone(companion: Companion, owner: str, engine: docker.APIClient) -> None:

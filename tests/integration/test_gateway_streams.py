@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.gateway import waits
+from iarnet.gateway.envoy import endpoint_waits
 from iarnet.models.component import Ejection
 from tests.integration.gateway_world import (
     WITHIN_S,
@@ -154,7 +154,7 @@ async def received(wire: socket.socket) -> str:
 async def test_who_drains_can_answer_to_datagrams_and_the_next_ones_go_elsewhere(
     world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(waits, "_ANSWER_S", WITHIN_S)
+    monkeypatch.setattr(endpoint_waits, "_ANSWER_S", WITHIN_S)
     await world.serve(world.service(protocol="udp"))
     first = await packets(world, 0)
     with wire(world) as patient, wire(world) as other:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import GatewayRefused
-from iarnet.gateway.resources import Resources, resources
+from iarnet.gateway.envoy.config.resources import Resources, resources
 from iarnet.models.traffic import Backend, Route
 from tests.integration.gateway_world import GIT, PROVIDER, WITHIN_S, GatewayWorld, ask, gateway_world
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from api.bodies import RouteCreation
+from api.schemas.requests import RouteCreation
 from iarnet.models.traffic import Backend, Route
 from tests.integration.gateway_world import (
     PROVIDER,

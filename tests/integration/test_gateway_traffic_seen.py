@@ -12,8 +12,10 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.gateway import access_log, meter, process, stats
-from iarnet.gateway.admin import Admin
+from iarnet.gateway.envoy.config import access_log
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.stats import parser, sampler
 from iarnet.models.traffic import Backend, Route, Service, ServiceTraffic
 from tests.integration.gateway_world import (
     WITHIN_S,
@@ -47,8 +49,8 @@ async def admin(world: GatewayWorld) -> AsyncIterator[Admin]:
 @pytest.fixture
 async def measuring(world: GatewayWorld, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
     """With samples that follow each other more closely."""
-    monkeypatch.setattr(meter, "SAMPLE_S", 2.0)
-    monkeypatch.setattr(stats, "_TOO_SHORT_S", 0.5)
+    monkeypatch.setattr(sampler, "SAMPLE_S", 2.0)
+    monkeypatch.setattr(parser, "_TOO_SHORT_S", 0.5)
     task = asyncio.create_task(world.gateway.measure())
     yield
     task.cancel()
@@ -140,8 +142,8 @@ async def test_the_next_node_goes_on_counting_and_the_next_envoy_begins_anew(wor
     await ask(world.url)
     assert (await seen(world)).requests_total == 4
     psutil.Process(world.envoy.pid).kill()
-    await eventually(lambda: process._process(world.envoy) is None)
-    await process.start(world.where, concurrency=2)
+    await eventually(lambda: local._process(world.envoy) is None)
+    await local.start(world.where, concurrency=2)
 
     async def answered() -> bool:
         return await ask(world.url) == "iarnet-shop-api-r1-0"

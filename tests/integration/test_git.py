@@ -632,7 +632,7 @@ async def test_a_redirect_obeys_the_rules(
 ) -> None:
     """Loopback counts as public here, as the server has to be somewhere."""
     served.redirect = target
-    monkeypatch.setattr("iarnet.sources.hosts.is_public", lambda address: address.is_loopback)
+    monkeypatch.setattr("iarnet.sources.ssrf_guard.is_public", lambda address: address.is_loopback)
     sources = GitSources(tmp_path / "strict", allow_http=True, allow_file=True)
     with pytest.raises((InvalidUrl, SourceError)) as error:
         await sources.resolve(GitSource(url=f"{served.url}/old/.git"))

@@ -20,8 +20,8 @@ from iarnet.analysis.base import Profile
 from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
 from iarnet.analysis.files import TreeFiles
 from iarnet.analysis.memory import MemoryTree
-from iarnet.builds.engine import BuildEngine
-from iarnet.builds.output import Output
+from iarnet.builds.build_log import Output
+from iarnet.builds.client import BuildEngine
 from tests.conftest import missing
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from iarnet.analysers.scratch import write_out
+from iarnet.analysis_service.temp_dirs import write_out
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSources
 from tests.e2e.repository import repository

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.analyzing import Analyzing
-from activities.placing import always
-from activities.recording import Recording
-from iarnet.analysers.built_in import BuiltIn
+from activities.analysis import Analyzing
+from activities.deployments import Recording
+from activities.node_selection import always
 from iarnet.analysis.engine import analyze
+from iarnet.analysis_service.local import BuiltIn
 from iarnet.models.analysis import Analysis
-from iarnet.models.change import AnalyzeRequest
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import AnalyzeRequest
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore
 from tests.e2e.busybox import application, server

@@ -2,9 +2,9 @@
 
 from temporalio import workflow
 
-from iarnet.models.change import ChangeRequest, ChangeResult, Deployment, Progress
-from workflows.change import Change
-from workflows.refusals import one_input
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult, Deployment, Progress
+from workflows.change.saga import Change
+from workflows.runtime.interceptor import one_input
 
 
 class PlansFirst(Change):

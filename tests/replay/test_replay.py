@@ -11,8 +11,8 @@ from temporalio.workflow import NondeterminismError
 
 from tests.replay.histories import FOLDER, PLACES, load, of_tomorrow, words
 from tests.replay.incompatible import DeployApp
-from workers.catalogue import WORKFLOWS
-from workers.replaying import replayer
+from workers.registry import WORKFLOWS
+from workers.temporal.replay import replayer
 
 HISTORIES = sorted(FOLDER.glob("*.json.gz"))
 FAILED = (EventType.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED, EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED)

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from iarnet import faults
+from iarnet.runtime import fault_injection
 
-ROOT = Path(faults.__file__).parents[1]
+ROOT = Path(fault_injection.__file__).parents[1]
 PACKAGES = ("iarnet", "activities", "api", "workers", "workflows")
 REACHED = re.compile(r'faults\.reached\("([^"]+)"\)')
 DONE = re.compile(r"@activity\.defn\s+async def (\w+)")
@@ -22,7 +22,7 @@ def test_every_point_of_the_list_is_in_the_code_once_and_no_other() -> None:
     reached = Counter(name for text in texts for name in REACHED.findall(text))
     activities = {f"{name}.done" for text in texts for name in DONE.findall(text)}
     assert {name for name, count in reached.items() if count > 1} == set()
-    assert set(reached) | (set(faults.POINTS) & activities) == set(faults.POINTS)
+    assert set(reached) | (set(fault_injection.POINTS) & activities) == set(fault_injection.POINTS)
 
 
 def test_workflows_have_none() -> None:
@@ -40,7 +40,7 @@ def test_a_point_kills_once_and_only_where_it_is_armed(tmp_path: Path) -> None:
 def test_without_a_folder_nothing_is_looked_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "app.created").touch()
-    faults.reached("app.created")
+    fault_injection.reached("app.created")
     assert (tmp_path / "app.created").exists()
 
 

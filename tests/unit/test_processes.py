@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from iarnet.processes import until_ended
+from iarnet.runtime.detached_process import until_ended
 
 _LONG_S = 30.0
 

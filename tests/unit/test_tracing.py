@@ -7,13 +7,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from iarnet import tracing
 from iarnet.models.source import GitSource
+from iarnet.observability import tracing
 
 
 @dataclass
 class Recording:
-    """Implements `iarnet.tracing.Tracer`."""
+    """Implements `iarnet.observability.tracing.Tracer`."""
 
     spans: list[tuple[str, dict[str, str]]] = field(default_factory=list)
 

@@ -7,8 +7,8 @@ from temporalio.common import SearchAttributeKey
 from temporalio.testing import WorkflowEnvironment
 
 from workers.converter import CONVERTER
-from workers.search_attributes import ATTRIBUTES
-from workers.temporal_server import TUNED, find
+from workers.temporal.embedded_server import TUNED, find
+from workers.temporal.search_attributes import ATTRIBUTES
 
 
 @pytest.fixture(scope="session")

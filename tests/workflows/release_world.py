@@ -10,33 +10,33 @@ from typing import Any
 
 from temporalio.client import Client, WorkflowFailureError, WorkflowHandle
 
-from activities.batching import Batching
-from activities.building import Building
-from activities.deploying import Deploying
+from activities.batch import Batching
+from activities.builds import Building
+from activities.deployments import Recording
+from activities.instances import Deploying
+from activities.node_selection import always
 from activities.options import QUEUE
-from activities.placing import always
 from activities.planning import Planning
-from activities.ports import HostPorts
-from activities.recording import Recording
-from activities.revising import Revising
-from activities.watching import Watching
+from activities.prepare.host_ports import HostPorts
+from activities.prepare.revisions import Revising
+from activities.watches import Watching
 from iarnet.analysis.corrections import apply_corrections
-from iarnet.builds.absent import AbsentBuilder
+from iarnet.builds.unavailable import AbsentBuilder
 from iarnet.errors import ProviderRefused, ProviderUnavailable
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
 from iarnet.models.app import Revision
-from iarnet.models.change import ChangeRequest, Deployment
 from iarnet.models.component import Component, HealthCheck, Port, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.source import GitSource
-from iarnet.providers.memory import MemoryProvider
+from iarnet.models.workflow_io import ChangeRequest, Deployment
+from iarnet.monitoring.registry import NodeMonitors
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore
-from workers.monitors import NodeMonitors
 from workers.pools import Activities, serving, workers
 
 NODE = "here"

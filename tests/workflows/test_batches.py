@@ -13,7 +13,7 @@ from temporalio.exceptions import ApplicationError, CancelledError
 
 from activities.options import QUEUE
 from iarnet.errors import ProviderRefused, ProviderUnavailable
-from iarnet.models.change import ChangeRequest, Progress
+from iarnet.models.workflow_io import ChangeRequest, Progress
 from iarnet.planning.batches import MANY
 from tests.replay.histories import words
 from tests.stores import new_store

@@ -2,8 +2,8 @@
 
 import pytest
 
-from iarnet.models.work import Restarts
-from workflows.budgets import Budgets
+from iarnet.models.activity_io import Restarts
+from workflows.runtime.restart_budget import Budgets
 
 NOW = 1_800_000_000.0
 

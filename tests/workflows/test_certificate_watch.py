@@ -13,24 +13,24 @@ from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.testing import ActivityEnvironment
 from temporalio.worker import Worker
 
-from activities.certifying import Certifying, watch_certificate
-from activities.failures import FailureInterceptor
+from activities.certificates import Certifying, watch_certificate
+from activities.errors import FailureInterceptor
+from activities.node_selection import Placing, always
 from activities.options import QUEUE, node_queue
-from activities.placing import Placing, always
-from iarnet.certificates.authority import OwnAuthority
 from iarnet.certificates.base import Pair, Prove
+from iarnet.certificates.internal_ca import OwnAuthority
 from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLimited
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
+from iarnet.models.activity_io import Upkeep
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.source import GitSource
-from iarnet.models.work import Upkeep
 from iarnet.secrets.sealed import SealedSecrets
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
-from workers.catalogue import WORKFLOWS
 from workers.node import clock
+from workers.registry import WORKFLOWS
 from workers.sandbox import runner
-from workflows.refusals import RunInterceptor
+from workflows.runtime.interceptor import RunInterceptor
 
 HOST = "shop.example.org"
 NODE = "here"

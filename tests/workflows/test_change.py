@@ -13,7 +13,12 @@ from temporalio.exceptions import ApplicationError, CancelledError
 from temporalio.worker import Worker
 
 from activities.options import QUEUE, TASK, node_queue
-from iarnet.models.change import (
+from iarnet.models.activity_io import Effect, Hold, Outcome, Prepare
+from iarnet.models.image import BuildResult
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.plan import Operation, Plan
+from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
     Begin,
@@ -23,14 +28,9 @@ from iarnet.models.change import (
     ImportRequest,
     ImportResult,
 )
-from iarnet.models.image import BuildResult
-from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.plan import Operation, Plan
-from iarnet.models.source import GitSource
-from iarnet.models.work import Effect, Hold, Outcome, Prepare
-from workers.catalogue import WORKFLOWS
+from workers.registry import WORKFLOWS
 from workers.sandbox import runner
-from workflows.refusals import RunInterceptor
+from workflows.runtime.interceptor import RunInterceptor
 
 NODE = "here"
 

@@ -14,8 +14,8 @@ from activities.options import QUEUE
 from iarnet.models.base import Value
 from tests.stores import new_store
 from tests.workflows.release_world import World, clock, ended
-from workers.catalogue import WORKFLOWS
-from workflows.unknown import TYPES
+from workers.registry import WORKFLOWS
+from workflows.unknown_type import TYPES
 
 OPTIONS = {name: value for name, value in vars(options).items() if name.isupper() and isinstance(value, dict)}
 

@@ -11,7 +11,7 @@ from temporalio.client import Client
 import workflows
 from activities import options
 from activities.options import undoing
-from iarnet.config import load_settings
+from iarnet.config.settings import load_settings
 from iarnet.errors import InvalidConfig
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.workflows.test_change import World
@@ -27,8 +27,8 @@ PATIENT = {
 """Activities that nobody has to take up within a time."""
 
 CONDITIONS = {
-    ("workflows/execution.py", "_alone"): "for its batch, which has a deadline",
-    ("workflows/execution.py", "_may_begin"): "the end of operations, each of which has deadlines",
+    ("workflows/change/executor.py", "_alone"): "for its batch, which has a deadline",
+    ("workflows/change/executor.py", "_may_begin"): "the end of operations, each of which has deadlines",
     ("workflows/health_watch.py", "_watch"): "something to do: a watch lasts as long as its app",
     ("workflows/health_watch.py", "_finish_up"): "the end of what it has cancelled itself",
     ("workflows/health_watch.py", "_next"): "the end of a change, of which the guard of holds makes sure",
@@ -46,14 +46,14 @@ STREAMS = {"asyncio.open_connection", "asyncio.open_unix_connection", "grpc.aio.
 """What has none of its own."""
 
 BOUNDED = {
-    ("iarnet/analysers/external.py", "_call"): "the call has `analysis.timeout_s`",
-    ("iarnet/gateway/remote.py", "_lead"): "a socket of our own process, which is there",
-    ("iarnet/providers/docker/channel.py", "_connected"): "`run` gives it `_OPEN_S`",
+    ("iarnet/analysis_service/grpc_client.py", "_call"): "the call has `analysis.timeout_s`",
+    ("iarnet/gateway/envoy/process/remote.py", "_lead"): "a socket of our own process, which is there",
+    ("iarnet/providers/docker/exec_stream.py", "_connected"): "`run` gives it `_OPEN_S`",
     ("iarnet/providers/docker/ports.py", "_answers"): "a block of `_CONNECT_S` is around it",
     ("iarnet/providers/grpc_health.py", "probe_grpc"): "the question has the check's `timeout_s`",
     ("iarnet/providers/probe.py", "dial"): "`probe_port` gives it the check's `timeout_s`",
-    ("workers/quickstart.py", "_git"): "a person looks on, and git works on this disk alone",
-    ("workers/quickstart.py", "_iarnet"): "a person looks on",
+    ("workers/process/quickstart.py", "_git"): "a person looks on, and git works on this disk alone",
+    ("workers/process/quickstart.py", "_iarnet"): "a person looks on",
 }
 """Where a deadline stands elsewhere, or why there is none."""
 

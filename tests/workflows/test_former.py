@@ -8,7 +8,7 @@ from temporalio.api.workflowservice.v1 import PollWorkflowTaskQueueRequest
 from temporalio.client import Client
 
 from activities.options import QUEUE
-from workers.former import Former, identity
+from workers.recovery.stale_activities import Former, identity
 
 pytestmark = pytest.mark.timeout(50)
 

@@ -13,14 +13,14 @@ from temporalio.exceptions import ApplicationError
 from temporalio.worker import Worker
 
 from activities.options import QUEUE, node_queue
-from iarnet.models.change import ChangeRequest, RestartRequest
+from iarnet.models.activity_io import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.work import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
+from iarnet.models.workflow_io import ChangeRequest, RestartRequest
 from tests.e2e import harness
-from workers.catalogue import WORKFLOWS
+from workers.registry import WORKFLOWS
 from workers.sandbox import runner
-from workflows.refusals import RunInterceptor
+from workflows.runtime.interceptor import RunInterceptor
 
 Play = Callable[[Mend], Awaitable[Mended]]
 NODE = "here"

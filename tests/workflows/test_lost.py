@@ -11,7 +11,7 @@ from temporalio.client import Client
 from activities.options import QUEUE
 from tests.stores import new_store
 from tests.workflows.release_world import World, all_of, clock, ended, instance
-from workers.sweep import sweep
+from workers.recovery.startup_sweep import sweep
 
 
 @pytest.fixture

@@ -9,16 +9,16 @@ from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.worker import Worker
 
-from activities.failures import FailureInterceptor
+from activities.errors import FailureInterceptor
 from activities.heartbeat import heartbeating
 from activities.options import QUEUE, watches_queue
+from iarnet.models.activity_io import Attach, Batch, ProviderWatchState
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.work import Attach, Batch, ProviderWatchState
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.e2e import harness
-from workers.catalogue import WORKFLOWS
+from workers.recovery.startup_sweep import watch_provider
+from workers.registry import WORKFLOWS
 from workers.sandbox import runner
-from workers.sweep import watch_provider
 
 
 class Node:

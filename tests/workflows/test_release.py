@@ -11,8 +11,8 @@ import pytest
 from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 
-from activities import failures
-from activities.scene import look
+from activities import errors as failures
+from activities.prepare.snapshot import look
 from iarnet.errors import StoreUnavailable
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState

@@ -11,15 +11,15 @@ from temporalio.client import Client, WorkflowHandle
 from temporalio.common import PinnedVersioningOverride, VersioningOverride, WorkerDeploymentVersion
 
 from activities.options import QUEUE
-from iarnet.models.change import ChangeRequest
+from iarnet.models.activity_io import HealthWatchState
 from iarnet.models.source import GitSource
-from iarnet.models.work import HealthWatchState
+from iarnet.models.workflow_io import ChangeRequest
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.workflows.test_change import NODE, World
-from workers import versions
 from workers.converter import CONVERTER
 from workers.pools import Activities, serving, workers
-from workers.unpinning import unpin
+from workers.temporal import versioning
+from workers.temporal.unpin import unpin
 
 
 async def test_a_new_version_takes_over_while_old_runs_end_on_the_old_one(alone: Client, tmp_path: Path) -> None:
@@ -27,15 +27,15 @@ async def test_a_new_version_takes_over_while_old_runs_end_on_the_old_one(alone:
     secrets = SealedSecrets.open(MemoryRows(), tmp_path / "key")
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(at_work(alone, old, "1.9", secrets))
-        assert await versions.take_over(alone, "1.9")
+        assert await versioning.take_over(alone, "1.9")
         began = await started(alone, "began")
         watch = await alone.start_workflow("HealthWatch", HealthWatchState(app="w"), id="watch.w", task_queue=QUEUE)
         await old.reached.wait()
         await watch.query("state")
 
         await stack.enter_async_context(at_work(alone, new, "1.10", secrets))
-        assert await versions.take_over(alone, "1.10")
-        assert not await versions.take_over(alone, "1.9"), "an old one that starts again takes nothing back"
+        assert await versioning.take_over(alone, "1.10")
+        assert not await versioning.take_over(alone, "1.9"), "an old one that starts again takes nothing back"
         fresh = await started(alone, "fresh")
         await fresh.result()
         await watch.signal("end")
@@ -53,12 +53,12 @@ async def test_a_run_whose_build_has_no_worker_any_more_goes_on_with_the_current
     """It would wait for ever, also when somebody cancels it."""
     secrets = SealedSecrets.open(MemoryRows(), tmp_path / "key")
     async with at_work(forgetful, World(), "1", secrets):
-        assert await versions.take_over(forgetful, "1")
+        assert await versioning.take_over(forgetful, "1")
     left = await started(
-        forgetful, "left", PinnedVersioningOverride(WorkerDeploymentVersion(versions.DEPLOYMENT, "1"))
+        forgetful, "left", PinnedVersioningOverride(WorkerDeploymentVersion(versioning.DEPLOYMENT, "1"))
     )
     async with at_work(forgetful, World(), "2", secrets), asyncio.timeout(40):
-        assert await versions.take_over(forgetful, "2")
+        assert await versioning.take_over(forgetful, "2")
         while not await unpin(forgetful):  # noqa: ASYNC110 - not ours
             await asyncio.sleep(0.1)
         await left.result()

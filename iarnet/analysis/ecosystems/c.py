@@ -4,11 +4,11 @@ import re
 from dataclasses import dataclass, replace
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
 from iarnet.analysis.ecosystems.manifests import join, matches, names
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, library, profile
-from iarnet.analysis.ecosystems.signs import Signs, read_signs
-from iarnet.analysis.recipes.stages import Stages, stages_recipe
+from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
 
 FRAMEWORKS = (
     ("crow", re.compile(r"#include\s{0,20}[<\"]crow"), Framework("crow", (), 18080)),

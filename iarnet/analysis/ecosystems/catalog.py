@@ -8,11 +8,11 @@ from iarnet.analysis.ecosystems.c import C
 from iarnet.analysis.ecosystems.deno import Deno
 from iarnet.analysis.ecosystems.dotnet import Dotnet
 from iarnet.analysis.ecosystems.elixir import Elixir
-from iarnet.analysis.ecosystems.go import Go
-from iarnet.analysis.ecosystems.java import Java
-from iarnet.analysis.ecosystems.node import Node
-from iarnet.analysis.ecosystems.php import Php
-from iarnet.analysis.ecosystems.python import Python
+from iarnet.analysis.ecosystems.go.detector import Go
+from iarnet.analysis.ecosystems.java.detector import Java
+from iarnet.analysis.ecosystems.node.detector import Node
+from iarnet.analysis.ecosystems.php.detector import Php
+from iarnet.analysis.ecosystems.python.detector import Python
 from iarnet.analysis.ecosystems.ruby import Ruby
 from iarnet.analysis.ecosystems.rust import Rust
 from iarnet.analysis.ecosystems.shell import Shell

@@ -3,8 +3,8 @@
 import re
 
 from iarnet.analysis.base import Files
+from iarnet.analysis.ecosystems.code_facts import Listen
 from iarnet.analysis.ecosystems.manifests import join
-from iarnet.analysis.ecosystems.sightings import Listen
 
 LIMIT = 100_000
 _OWN = "conf/app.conf"

@@ -6,12 +6,12 @@ from posixpath import dirname
 from typing import Any
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
 from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_json, table
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, profile
-from iarnet.analysis.ecosystems.signs import Code, Signs, read_signs
+from iarnet.analysis.ecosystems.source_patterns import Code, Signs, read_signs
 from iarnet.analysis.ecosystems.versions import asked
-from iarnet.analysis.recipes.stages import Stages, stages_recipe
 
 FRAMEWORKS = (
     Framework("fresh", ("fresh",), 8000, pages=True),

@@ -6,11 +6,11 @@ from posixpath import basename, dirname, normpath
 from xml.etree.ElementTree import Element
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.dotnet import DotnetBuild, dotnet_recipe
 from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_xml
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.signs import Signs, read_signs
-from iarnet.analysis.recipes.dotnet import DotnetBuild, dotnet_recipe
+from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
 from iarnet.models.component import ComponentKind
 
 LANGUAGES = {".csproj": "c#", ".fsproj": "f#", ".vbproj": "vb"}

@@ -4,13 +4,13 @@ import re
 from dataclasses import replace
 
 from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.ecosystems import tables
+from iarnet.analysis.dockerfiles.elixir import ElixirBuild, elixir_recipe
+from iarnet.analysis.ecosystems import migration_commands
 from iarnet.analysis.ecosystems.manifests import join, matches
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.signs import Signs, read_signs
+from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
 from iarnet.analysis.ecosystems.versions import asked, minor
-from iarnet.analysis.recipes.elixir import ElixirBuild, elixir_recipe
 
 DEFAULT_VERSION = "1.17"
 FRAMEWORKS = (
@@ -59,7 +59,9 @@ class Elixir:
         command = _start(start, app[1])
         build = ElixirBuild(
             _version(files, root, text, notes),
-            tables.before(command, tables.of_elixir(files, root, app[1]), tables.released(files, root)),
+            migration_commands.before(
+                command, migration_commands.of_elixir(files, root, app[1]), migration_commands.released(files, root)
+            ),
             app[1],
             assets="assets.deploy" in text,
             locked=files.exists(join(root, "mix.lock")),

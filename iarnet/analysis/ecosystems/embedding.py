@@ -6,11 +6,11 @@ from dataclasses import dataclass
 from posixpath import dirname, normpath
 
 from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.go_code import GoModule
+from iarnet.analysis.dockerfiles.node import NodeBuild
+from iarnet.analysis.ecosystems.go.code import GoModule
 from iarnet.analysis.ecosystems.manifests import join, matches
-from iarnet.analysis.ecosystems.node import site
+from iarnet.analysis.ecosystems.node.detector import site
 from iarnet.analysis.folders import aside
-from iarnet.analysis.recipes.node import NodeBuild
 
 _EMBED = re.compile(r"^[ \t]{0,9}//go:embed[ \t]+([^\n]{1,300})", re.MULTILINE)
 _BUILT = ("assets/", "static/", "js/", "css/", "_app/", "_next/", "_nuxt/")

@@ -5,13 +5,7 @@ from dataclasses import dataclass
 from posixpath import basename, dirname
 
 from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.history import asks_git
-from iarnet.analysis.ecosystems.manifests import join, names
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.python_manifests import REQUIREMENT_FILES
-from iarnet.analysis.ecosystems.ruby import ruby_version
-from iarnet.analysis.folders import aside, manifests
-from iarnet.analysis.recipes.sites import (
+from iarnet.analysis.dockerfiles.sites import (
     HugoBuild,
     JekyllBuild,
     MkdocsBuild,
@@ -19,6 +13,12 @@ from iarnet.analysis.recipes.sites import (
     jekyll_recipe,
     mkdocs_recipe,
 )
+from iarnet.analysis.ecosystems.history import asks_git
+from iarnet.analysis.ecosystems.manifests import join, names
+from iarnet.analysis.ecosystems.notes import Notes
+from iarnet.analysis.ecosystems.python.manifests import REQUIREMENT_FILES
+from iarnet.analysis.ecosystems.ruby import ruby_version
+from iarnet.analysis.folders import aside, manifests
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from xml.etree import ElementTree
 from iarnet.analysis import jsonc
 from iarnet.analysis.base import Files
 from iarnet.analysis.files import nearest
-from iarnet.analysis.needles import may_match
+from iarnet.analysis.regex_prefilter import may_match
 from iarnet.errors import InvalidComponent
 
 Parsed = TypeVar("Parsed")

@@ -6,8 +6,7 @@ from dataclasses import dataclass, field
 
 from iarnet.analysis.base import Profile
 from iarnet.analysis.ecosystems import commands
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.sightings import (
+from iarnet.analysis.ecosystems.code_facts import (
     LOOPBACK,
     Listen,
     Protocol,
@@ -18,6 +17,7 @@ from iarnet.analysis.ecosystems.sightings import (
     ports,
     settings,
 )
+from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.sizes import size
 from iarnet.models.component import ComponentKind
 

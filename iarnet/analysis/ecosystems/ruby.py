@@ -4,13 +4,13 @@ import re
 from dataclasses import replace
 
 from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.ecosystems import tables
+from iarnet.analysis.dockerfiles.ruby import RubyBuild, ruby_recipe
+from iarnet.analysis.ecosystems import migration_commands
 from iarnet.analysis.ecosystems.manifests import join, line_of, matches, names
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.signs import Code, Signs, read_signs
+from iarnet.analysis.ecosystems.source_patterns import Code, Signs, read_signs
 from iarnet.analysis.ecosystems.versions import NUMBER, asked, minor
-from iarnet.analysis.recipes.ruby import RubyBuild, ruby_recipe
 
 DEFAULT_VERSION = "3.3"
 FRAMEWORKS = (
@@ -75,8 +75,8 @@ class Ruby:
             waits=code.waits,
         )
         version = ruby_version(files, root, notes)
-        step = tables.of_rails(files, root) if _SERVERS.search(command) else ""
-        prepared = tables.before(command, step, tables.released(files, root))
+        step = migration_commands.of_rails(files, root) if _SERVERS.search(command) else ""
+        prepared = migration_commands.before(command, step, migration_commands.released(files, root))
         gems, needed = frozenset(dependencies), _manifests(files, root, present)
         build = RubyBuild(version, prepared, present, gems, needed, _assets(files, root))
         outline = replace(

@@ -6,14 +6,14 @@ from posixpath import basename, dirname, normpath
 from typing import Any
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.rust import RustBuild, rust_recipe
 from iarnet.analysis.ecosystems import commands
 from iarnet.analysis.ecosystems.configured import configured
 from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_toml, strings, table, text_at
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.signs import Signs, read_signs
+from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
 from iarnet.analysis.ecosystems.versions import asked, minor
-from iarnet.analysis.recipes.rust import RustBuild, rust_recipe
 
 FRAMEWORKS = (
     Framework("rocket", ("rocket",), 8000, honours=(("ROCKET_ADDRESS", "0.0.0.0"), ("ROCKET_PORT", "{port}"))),

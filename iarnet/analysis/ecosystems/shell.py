@@ -3,11 +3,11 @@
 import re
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles import dockerfile
 from iarnet.analysis.ecosystems import commands
 from iarnet.analysis.ecosystems.manifests import join, names
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Outline, profile
-from iarnet.analysis.recipes import dockerfile
 
 ENTRIES = ("start.sh", "run.sh", "entrypoint.sh", "main.sh", "server.sh")
 _SHELL = re.compile(r"#!\s{0,20}\S{0,60}?(?:/|\s)(bash|zsh|dash|ash|sh)\b")

@@ -4,13 +4,13 @@ import re
 from posixpath import dirname
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.static import PORT, START, Site, static_recipe
+from iarnet.analysis.ecosystems.code_facts import ports
 from iarnet.analysis.ecosystems.generators import generated
 from iarnet.analysis.ecosystems.manifests import join, line_of
 from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.sightings import ports
 from iarnet.analysis.ecosystems.sizes import size
 from iarnet.analysis.names import is_inner
-from iarnet.analysis.recipes.static import PORT, START, Site, static_recipe
 from iarnet.models.component import HealthCheck
 
 _FOLDERS = (".", "public", "site", "www", "html", "htdocs")

@@ -5,13 +5,13 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from iarnet.analysis.base import Files, Profile
+from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
 from iarnet.analysis.ecosystems.manifests import join, line_of, names
 from iarnet.analysis.ecosystems.notes import Notes
 from iarnet.analysis.ecosystems.program import Outline, profile
-from iarnet.analysis.ecosystems.signs import Signs, read_signs
+from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
 from iarnet.analysis.ecosystems.toolchain_table import TOOLCHAINS, Toolchain
 from iarnet.analysis.ecosystems.versions import asked
-from iarnet.analysis.recipes.stages import Stages, stages_recipe
 
 _GETENV = re.compile(
     r"(?:getenv|getEnv|lookupEnv|System/getenv|environment\[|ENV\[|sys\.env(?:\.get)?\(|get_env|Platform\.environment\[)"

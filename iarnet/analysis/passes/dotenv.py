@@ -4,9 +4,9 @@ it, and some programs end where it is missing."""
 from posixpath import dirname, join, normpath, relpath
 
 from iarnet.analysis.base import Clue, Files
+from iarnet.analysis.declarations.stages import folder_of
 from iarnet.analysis.draft import Findings
 from iarnet.analysis.samples import beside, holds
-from iarnet.analysis.structures.stages import folder_of
 from iarnet.models.component import EnvVar
 from iarnet.models.container import MAX_FILE_BYTES, File
 

@@ -5,10 +5,10 @@ import re
 from posixpath import basename
 
 from iarnet.analysis.base import Files
+from iarnet.analysis.dockerfiles.static import answering_for, forwarding, speaking
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.mentions import TOOLS, Mention, addresses
-from iarnet.analysis.passes.browsing import Led
-from iarnet.analysis.recipes.static import answering_for, forwarding, speaking
+from iarnet.analysis.passes.frontend_api_urls import Led
 
 _STRIPPED = re.compile(r"replace\(\s{0,9}/\^\\/([\w-]{1,40})|[\"']\^/([\w-]{1,40})/?[\"']\s{0,9}:\s{0,9}[\"']/?[\"']")
 """`path.replace(/^\\/api/, '')`, `pathRewrite: {'^/api': ''}`."""

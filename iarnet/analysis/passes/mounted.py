@@ -4,10 +4,10 @@ Dockerfile declares no volume: that is where it keeps what they make."""
 from posixpath import basename, dirname, join, normpath
 
 from iarnet.analysis.base import Clue, Files, Match
+from iarnet.analysis.declarations.stages import folder_of
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.names import words
 from iarnet.analysis.passes.uploads import kept_by_rails
-from iarnet.analysis.structures.stages import folder_of
 
 _MOUNT = r"(?:^\s{0,40}-|\s-v|--volume)[\s=]{1,9}[\"']?([\w$(){}./~-]{1,100}):(/[\w./-]{1,200})"
 _TOLD = (".yml", ".yaml", ".md", ".mdx")

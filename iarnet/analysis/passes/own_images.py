@@ -3,13 +3,13 @@
 from posixpath import basename
 
 from iarnet.analysis.base import Files
+from iarnet.analysis.declarations.dockerfile import context_of, dockerfiles, home, target_of, variant
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.folders import own_manifest
 from iarnet.analysis.image_names import folder_of_image
 from iarnet.analysis.names import component_name
 from iarnet.analysis.roots import Recogniser
 from iarnet.analysis.services import split_image
-from iarnet.analysis.structures.dockerfile import context_of, dockerfiles, home, target_of, variant
 from iarnet.models.component import Build
 
 

@@ -4,10 +4,10 @@ import re
 from posixpath import basename, dirname
 
 from iarnet.analysis.base import Clue, Files
+from iarnet.analysis.dockerfiles import dockerfile
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.mentions import called
 from iarnet.analysis.names import component_name, unique
-from iarnet.analysis.recipes import dockerfile
 from iarnet.models.component import Build, Port
 
 DEPTH = 3

@@ -2,10 +2,10 @@
 has that of its author's machine for it, a deployment says the one that people have (`planning/addresses.py`)."""
 
 from iarnet.analysis.defaults import SERVING
+from iarnet.analysis.dockerfiles.changes import started_after
 from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.recipes.changes import started_after
 from iarnet.models.component import IN_BROWSER
-from iarnet.planning.addresses import AT_HOME, TOLD
+from iarnet.planning.public_urls import AT_HOME, TOLD
 
 
 def say_address(findings: Findings) -> None:

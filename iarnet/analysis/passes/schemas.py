@@ -6,7 +6,7 @@ from posixpath import basename, dirname
 
 from iarnet.analysis.base import Clue, Files
 from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.ecosystems.tables import makes_tables
+from iarnet.analysis.ecosystems.migration_commands import makes_tables
 from iarnet.analysis.folders import aside
 from iarnet.analysis.names import component_name
 from iarnet.models.container import MAX_FILE_BYTES, File

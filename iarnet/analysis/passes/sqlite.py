@@ -5,10 +5,10 @@ from dataclasses import replace
 from posixpath import dirname, join, normpath, relpath
 
 from iarnet.analysis.base import Clue, Files, Match
+from iarnet.analysis.declarations.stages import folder_of, stage_of
 from iarnet.analysis.draft import Draft, Findings
 from iarnet.analysis.folders import aside
 from iarnet.analysis.passes.sqlite_settings import settled
-from iarnet.analysis.structures.stages import folder_of, stage_of
 from iarnet.models.component import Build, Volume
 from iarnet.models.edge import Edge
 

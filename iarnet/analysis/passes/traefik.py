@@ -10,8 +10,8 @@ import yaml
 
 from iarnet.analysis import services
 from iarnet.analysis.base import Files
+from iarnet.analysis.declarations.yaml_tree import Node, load
 from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.structures.nodes import Node, load
 from iarnet.models.analysis import Warning
 from iarnet.models.component import EnvVar, Port
 from iarnet.models.container import MAX_FILE_BYTES, Container, File

@@ -6,9 +6,9 @@ from typing import Any, Literal
 from iarnet.errors import ProviderUnavailable
 from iarnet.models.instance import Instance, InstanceState
 from iarnet.models.provider import ProviderEvent
-from iarnet.providers.docker.engine import Engine
+from iarnet.providers.docker.client import Engine
+from iarnet.providers.docker.inventory import is_instance
 from iarnet.providers.docker.names import Names
-from iarnet.providers.docker.owned import is_instance
 from iarnet.providers.docker.spec import OWNER, gone, instance
 
 Kind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]

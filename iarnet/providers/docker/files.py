@@ -9,7 +9,7 @@ from iarnet.models.component import EnvVar
 from iarnet.models.container import File
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
-from iarnet.providers.docker.engine import Engine
+from iarnet.providers.docker.client import Engine
 from iarnet.providers.docker.spec import covered_folders
 
 

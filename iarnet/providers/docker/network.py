@@ -13,7 +13,7 @@ from docker.types import IPAMConfig, IPAMPool
 
 from iarnet.errors import Conflict, NoRoom, NotFound, ProviderError, SpecMismatch
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.docker.engine import Engine, or_none
+from iarnet.providers.docker.client import Engine, or_none
 from iarnet.providers.docker.interfaces import interfaces
 from iarnet.providers.docker.names import Names
 from iarnet.providers.docker.spec import APP, OWNER

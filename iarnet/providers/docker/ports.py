@@ -4,7 +4,7 @@ import asyncio
 import socket
 from typing import Any
 
-from iarnet.providers.docker.engine import Engine
+from iarnet.providers.docker.client import Engine
 from iarnet.providers.docker.spec import APP, COMPONENT
 
 ANY = "0.0.0.0"

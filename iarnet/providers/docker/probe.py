@@ -11,12 +11,12 @@ from pathlib import Path
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, Listener, ProbeResult
-from iarnet.providers.docker.channel import Channel
-from iarnet.providers.docker.commands import NO_SUCH_PROGRAM, execute
-from iarnet.providers.docker.companion import Companion
-from iarnet.providers.docker.engine import Engine
+from iarnet.providers.docker.client import Engine
+from iarnet.providers.docker.exec import NO_SUCH_PROGRAM, execute
+from iarnet.providers.docker.exec_stream import Channel
+from iarnet.providers.docker.gateway_container import Companion
 from iarnet.providers.docker.ssh import SshTunnel
-from iarnet.providers.ended import ended
+from iarnet.providers.exec_result import ended
 from iarnet.providers.probe import Dial, Pair, probe_port
 
 _TABLES = ("tcp", "tcp6")

@@ -6,7 +6,6 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 from weakref import WeakValueDictionary
 
-from iarnet import faults
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -24,26 +23,27 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, 
 from iarnet.models.reconciliation import Belonging
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
+from iarnet.observability.tracing import traced
 from iarnet.providers.base import ImageSource, SecretReader
-from iarnet.providers.docker import commands, events, logs
-from iarnet.providers.docker.companion import Base, Companion
+from iarnet.providers.docker import events, exec, logs
+from iarnet.providers.docker.client import Engine, or_none
 from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.engine import Engine, or_none
-from iarnet.providers.docker.epochs import Epochs
+from iarnet.providers.docker.engine_info import check
 from iarnet.providers.docker.errors import cannot_run, taken_port
+from iarnet.providers.docker.fencing import Epochs
 from iarnet.providers.docker.files import Files
-from iarnet.providers.docker.health import check
+from iarnet.providers.docker.gateway_container import Base, Companion
 from iarnet.providers.docker.images import EngineImages, Images
-from iarnet.providers.docker.meters import Meters
+from iarnet.providers.docker.inventory import Owned, called, is_instance
 from iarnet.providers.docker.names import Names
 from iarnet.providers.docker.network import Networks
-from iarnet.providers.docker.owned import Owned, called, is_instance
 from iarnet.providers.docker.ports import Ports
 from iarnet.providers.docker.probe import Prober
 from iarnet.providers.docker.spec import APP, NAME, OWNER, SPEC, container, instance, led
 from iarnet.providers.docker.stop import Stopper
+from iarnet.providers.docker.usage_sampler import Meters
 from iarnet.providers.docker.volumes import Volumes
-from iarnet.tracing import traced
+from iarnet.runtime import fault_injection
 
 _THREADS_PER_START = 4
 _WAITING_THREADS = 32
@@ -120,7 +120,7 @@ class DockerProvider:
     async def network(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
         async with self._lock(f"network of {app}"):
             network = await self._networks.ensure(app, slot, room)
-            faults.reached("network.made")
+            fault_injection.reached("network.made")
             return network
 
     async def remove(self, name: str, epoch: int) -> None:
@@ -130,7 +130,7 @@ class DockerProvider:
                 return
             await self._epochs.admit(self._labels(name, found)[APP], epoch)
             await self._stopper.stop(found)
-            faults.reached("container.stopped")
+            fault_injection.reached("container.stopped")
             await self._discard(found["Id"])
 
     async def owned(self, owner: str) -> list[Belonging]:
@@ -154,10 +154,10 @@ class DockerProvider:
         await self._epochs.admit(app, epoch)
         async with self._lock(f"network of {app}"):
             await self._networks.remove(app)
-        faults.reached("network.removed")
+        fault_injection.reached("network.removed")
         for volume in volumes:
             await self._volumes.remove(app, volume)
-            faults.reached("volume.removed")
+            fault_injection.reached("volume.removed")
         self._epochs.forget(app, epoch)
 
     async def restart(self, name: str) -> Instance:
@@ -188,9 +188,9 @@ class DockerProvider:
 
     async def execute(
         self, name: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-    ) -> commands.Command:
+    ) -> exec.Command:
         id = (await self._found(name))["Id"]
-        return await commands.execute(self._engine, id, command, reads=reads, terminal=terminal)
+        return await exec.execute(self._engine, id, command, reads=reads, terminal=terminal)
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         found = await self._found(name)
@@ -255,7 +255,7 @@ class DockerProvider:
         slots = sorted({0, *spec.hosts.values()})
         addresses = {slot: (await self.network(spec.app, slot, spec.room)).address for slot in slots}
         await self._volumes.ensure(spec)
-        faults.reached("volume.made")
+        fault_injection.reached("volume.made")
         env = {name: led(value, spec.hosts, addresses) for name, value in (await self._env(spec)).items()}
         body = container(
             spec,
@@ -271,7 +271,7 @@ class DockerProvider:
             )
         except Conflict:
             return await self._adopt_when_made(spec)
-        faults.reached("container.created")
+        fault_injection.reached("container.created")
         try:
             return await self._start(spec, made["Id"])
         except IarnetError:
@@ -299,7 +299,7 @@ class DockerProvider:
                 await self._engine.call(lambda c: c.start(id))
             except IarnetError as e:
                 raise await self._why_not_started(spec, e) from e
-            faults.reached("container.started")
+            fault_injection.reached("container.started")
         return instance(await self._found(spec.name), self.info.id)
 
     async def _why_not_started(self, spec: InstanceSpec, error: IarnetError) -> IarnetError:

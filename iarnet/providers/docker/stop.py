@@ -8,7 +8,7 @@ from typing import Any
 
 from iarnet.errors import Conflict
 from iarnet.models.container import STOP_S
-from iarnet.providers.docker.engine import Engine, or_none
+from iarnet.providers.docker.client import Engine, or_none
 
 _YOUNG_S = 1.0
 

@@ -7,7 +7,7 @@ import docker
 
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
-from iarnet.providers.docker.engine import Engine, or_none
+from iarnet.providers.docker.client import Engine, or_none
 from iarnet.providers.docker.names import Names
 from iarnet.providers.docker.spec import volume_labels
 

@@ -1,4 +1,4 @@
-"""Run by alembic from `iarnet.store.schema.upgrade`, which brings the connection and its transaction."""
+"""Run by alembic from `iarnet.store.upgrade.upgrade`, which brings the connection and its transaction."""
 
 from alembic import context
 

@@ -7,9 +7,9 @@ import pytest
 from iarnet.errors import AlreadyExists, Conflict, NotFound, StaleEpoch
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.app import Event
-from iarnet.models.change import ChangeRequest, ComponentProgress, Failure, Progress
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import ChangeRequest, ComponentProgress, Failure, Progress
 from iarnet.store.open import open_store
 from iarnet.store.sql import SqlStore
 from tests.contract.store.values import COMMIT, GIT, TREE, Watch, begin, component, revision, source, spec

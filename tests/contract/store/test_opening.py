@@ -13,12 +13,12 @@ from sqlalchemy import Connection, bindparam, make_url, text
 
 from iarnet.errors import InvalidConfig, Missing, StoreUnavailable
 from iarnet.models.traffic import Backend, Route
+from iarnet.store.alembic_runner import migrate
 from iarnet.store.columns import Moment
-from iarnet.store.migrating import migrate
 from iarnet.store.open import database_at, open_store
-from iarnet.store.schema import HEAD
 from iarnet.store.sqlite import Sqlite
 from iarnet.store.tables import metadata
+from iarnet.store.upgrade import HEAD
 from tests.contract.postgres import empty, execute
 from tests.contract.store.values import GIT, Watch
 

@@ -13,9 +13,9 @@ from hypothesis.stateful import run_state_machine_as_test as run_machine
 
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, NotFound, SpecMismatch, StaleEpoch
 from iarnet.models.app import App, Event, Revision, Settings
-from iarnet.models.change import Begin, Deployment, Progress
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import Begin, Deployment, Progress
 from iarnet.store.base import Store
 from iarnet.store.deployments import STATUS, SUPERSEDED
 from iarnet.store.open import open_store

@@ -5,13 +5,13 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from iarnet.models.app import Revision
-from iarnet.models.change import Begin
 from iarnet.models.component import Component, EnvVar, HealthCheck, Port, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.source import GitSource, Source
+from iarnet.models.workflow_io import Begin
 
 GIT = GitSource(url="https://example.org/shop.git")
 COMMIT, TREE = "a" * 40, "b" * 40

@@ -5,12 +5,12 @@ from typing import Any, cast
 
 from temporalio.testing import ActivityEnvironment
 
-from activities.building import AT_ONCE, LINES_KEPT, Building
+from activities.builds import AT_ONCE, LINES_KEPT, Building
 from iarnet.builds.base import Builder
+from iarnet.models.activity_io import Effect
 from iarnet.models.component import Build
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.plan import Operation
-from iarnet.models.work import Effect
 from iarnet.store.journal import BUILD_LOG_LINES
 
 

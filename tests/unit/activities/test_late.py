@@ -6,13 +6,13 @@ from typing import Any
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.deploying import Deploying
+from activities.instances import Deploying
 from iarnet.errors import StaleEpoch
+from iarnet.models.activity_io import Effect
 from iarnet.models.component import HealthCheck
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import AppNetwork, ServedPort
-from iarnet.models.work import Effect
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.leading import Led, One, untold
 from tests.contract.store.values import GIT, NAME, Watch, begin, lease, spec
 from tests.stores import new_store

@@ -9,23 +9,29 @@ import pytest
 from temporalio.client import Client
 from temporalio.testing import ActivityEnvironment
 
-from activities.analyzing import Analyzing
-from activities.placing import always, among_several
+from activities.analysis import Analyzing
+from activities.deployments import Recording
+from activities.node_selection import always, among_several
 from activities.planning import Planning
-from activities.ports import HostPorts
-from activities.recording import Recording
-from activities.revising import Revising
-from activities.sourcing import Sourcing
-from activities.watching import Watching
-from api.views import compose, known
-from iarnet.analysers.built_in import BuiltIn
+from activities.prepare.host_ports import HostPorts
+from activities.prepare.revisions import Revising
+from activities.sources import Sourcing
+from activities.watches import Watching
+from api.views.apps import compose, known
 from iarnet.analysis.corrections import apply_corrections
 from iarnet.analysis.engine import analyze
-from iarnet.builds.absent import AbsentBuilder
+from iarnet.analysis_service.local import BuiltIn
+from iarnet.builds.unavailable import AbsentBuilder
 from iarnet.errors import InvalidInput, MissingSetting, NoRoom, ProviderUnavailable
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
+from iarnet.models.activity_io import Outcome, Prepare
 from iarnet.models.app import AppStatus, Settings
-from iarnet.models.change import (
+from iarnet.models.placement import Placement
+from iarnet.models.plan import Cause, Plan
+from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
+from iarnet.models.source import GitSource
+from iarnet.models.traffic import Endpoint
+from iarnet.models.workflow_io import (
     AnalyzeRequest,
     Begin,
     ChangeRequest,
@@ -35,14 +41,10 @@ from iarnet.models.change import (
     Progress,
     SelectRequest,
 )
-from iarnet.models.placement import Placement
-from iarnet.models.plan import Cause, Plan
-from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
-from iarnet.models.source import GitSource
-from iarnet.models.traffic import Endpoint
-from iarnet.models.work import Outcome, Prepare
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import NodeMonitors
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.sources.git import GitSources
@@ -50,9 +52,7 @@ from iarnet.store.sql import SqlStore
 from tests.e2e.busybox import application, described, worker
 from tests.e2e.repository import Repository, repository
 from tests.stores import new_store
-from workers.gateways import NodeGateways
-from workers.monitor import ProviderMonitor
-from workers.monitors import NodeMonitors
+from workers.wiring.gateways import NodeGateways
 
 OWNER = "here"
 

@@ -11,7 +11,7 @@ from temporalio.exceptions import ApplicationError
 from temporalio.testing import ActivityEnvironment
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
-from activities.failures import FailureInterceptor
+from activities.errors import FailureInterceptor
 from activities.options import DEPLOY, undoing
 from iarnet.errors import GatewayUnavailable, ProviderUnavailable, StoreUnavailable
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets

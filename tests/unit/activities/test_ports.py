@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from activities.ports import HostPorts
+from activities.prepare.host_ports import HostPorts
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component, Port
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
 

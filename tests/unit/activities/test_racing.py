@@ -8,21 +8,21 @@ from pathlib import Path
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.analyzing import Analyzing
-from activities.ports import HostPorts
-from activities.revising import Revising
-from activities.sourcing import Sourcing
-from iarnet.analysers.built_in import BuiltIn
+from activities.analysis import Analyzing
+from activities.prepare.host_ports import HostPorts
+from activities.prepare.revisions import Revising
+from activities.sources import Sourcing
 from iarnet.analysis.corrections import apply_corrections
 from iarnet.analysis.engine import analyze
-from iarnet.builds.absent import AbsentBuilder
+from iarnet.analysis_service.local import BuiltIn
+from iarnet.builds.unavailable import AbsentBuilder
 from iarnet.errors import PortTaken
-from iarnet.models.change import AnalyzeRequest, Deployment, ImportRequest
-from iarnet.models.change import ChangeRequest as Request
+from iarnet.models.activity_io import Prepare
 from iarnet.models.component import Component, Port
 from iarnet.models.source import GitSource
-from iarnet.models.work import Prepare
-from iarnet.providers.memory import MemoryProvider
+from iarnet.models.workflow_io import AnalyzeRequest, Deployment, ImportRequest
+from iarnet.models.workflow_io import ChangeRequest as Request
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from activities import opened, readiness
-from activities.readiness import wait_until
+from activities.startup import port_mismatch, readiness
+from activities.startup.readiness import wait_until
 from iarnet.errors import InstanceExited, NotReady, WrongPort
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec, Listener, PortBinding
@@ -109,7 +109,7 @@ async def test_a_job_that_is_known_to_run_is_looked_at_until_it_has_ended(world:
 @pytest.fixture
 def hasty(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("_FIRST_S", "_PAUSE_S", "_SETTLED_S"):
-        monkeypatch.setattr(opened, name, 0.02)
+        monkeypatch.setattr(port_mismatch, name, 0.02)
 
 
 @pytest.mark.usefixtures("hasty")

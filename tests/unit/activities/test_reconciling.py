@@ -10,10 +10,9 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from temporalio.testing import ActivityEnvironment
 
-from activities.reconciling import Reconciling, is_unfinished
+from activities.reconcile import Reconciling, is_unfinished
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
-from iarnet.gateway.direct import Direct
-from iarnet.models.change import Begin, ChangeRequest, Progress
+from iarnet.gateway.noop import Direct
 from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderHealth, ProviderState
@@ -21,7 +20,8 @@ from iarnet.models.reconciliation import Finding, Reconciliation
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.memory import MemoryProvider
+from iarnet.models.workflow_io import Begin, ChangeRequest, Progress
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.sql import SqlStore

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
+from iarnet.models.activity_io import Prepare
 from iarnet.models.app import Settings
-from iarnet.models.change import ChangeRequest, Deployment
-from iarnet.models.work import Prepare
-from iarnet.planning.notes import postponed
+from iarnet.models.workflow_io import ChangeRequest, Deployment
+from iarnet.planning.plan_notes import postponed
 from tests.e2e.busybox import application, worker
 from tests.unit.activities.test_moving import World, clock, world
 

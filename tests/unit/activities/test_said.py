@@ -2,7 +2,7 @@
 
 import pytest
 
-from activities.said import explain, once
+from activities.startup.failure_logs import explain, once
 from iarnet.errors import InstanceExited, NotReady
 from tests.contract.provider_worlds import MemoryWorld, spec_of
 

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from activities.scene import Scene
+from activities.prepare.snapshot import Scene
 from iarnet.models.component import Component, Port
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import Kept

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from temporalio.testing import ActivityEnvironment
 
-from activities.sourcing import Sourcing
-from iarnet.builds.absent import AbsentBuilder
+from activities.sources import Sourcing
+from iarnet.builds.unavailable import AbsentBuilder
 from iarnet.errors import RefNotFound, SourceError
-from iarnet.models.change import ImportRequest, ImportResult
 from iarnet.models.source import GitSource
+from iarnet.models.workflow_io import ImportRequest, ImportResult
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.sources.git import GitSources
 from iarnet.store.sql import SqlStore

@@ -7,17 +7,17 @@ from typing import cast
 import pytest
 from temporalio.client import Client
 
-from activities.watching import Watching
-from iarnet.gateway.direct import Direct
+from activities.watches import Watching
+from iarnet.gateway.noop import Direct
 from iarnet.models.app import AppStatus
 from iarnet.models.source import GitSource
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import NodeMonitors
 from iarnet.providers.base import Provider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.stores import new_store
-from workers.gateways import NodeGateways
-from workers.monitor import ProviderMonitor
-from workers.monitors import NodeMonitors
+from workers.wiring.gateways import NodeGateways
 
 
 def clock() -> datetime:

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.analysis import ecosystems
-from iarnet.analysis.ecosystems.signs import Signs
-from iarnet.analysis.needles import may_match, needles
+from iarnet.analysis.ecosystems.source_patterns import Signs
+from iarnet.analysis.regex_prefilter import may_match, needles
 
 
 def expressions() -> Iterator[re.Pattern[str]]:

@@ -12,11 +12,10 @@ from temporalio.client import Client
 from temporalio.contrib.pydantic import pydantic_data_converter
 
 from api.app import create_app
-from api.services import Services
+from api.context import Services
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.analysis import Analysis, Warning
 from iarnet.models.app import Event, Revision
-from iarnet.models.change import Begin, ComponentProgress, Progress, ReplayReport
 from iarnet.models.component import Component, Port
 from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec, PortBinding
@@ -25,8 +24,9 @@ from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.source import GitSource, Source
+from iarnet.models.workflow_io import Begin, ComponentProgress, Progress, ReplayReport
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.stores import new_store
 from tests.unit.api.recording import RecordingGateway

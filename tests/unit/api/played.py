@@ -11,9 +11,12 @@ from temporalio.common import RawValue
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-from activities.failures import FailureInterceptor
+from activities.errors import FailureInterceptor
 from iarnet.models.analysis import Analysis
-from iarnet.models.change import (
+from iarnet.models.plan import Plan
+from iarnet.models.reconciliation import ProviderReport, Reconciliation
+from iarnet.models.source import Source
+from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
     Begin,
@@ -24,9 +27,6 @@ from iarnet.models.change import (
     Progress,
     RestartRequest,
 )
-from iarnet.models.plan import Plan
-from iarnet.models.reconciliation import ProviderReport, Reconciliation
-from iarnet.models.source import Source
 from iarnet.secrets.base import Secrets
 from iarnet.store.base import Clock, Store
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 import httpx
 from fastapi import FastAPI
 
-from api.services import Services
-from iarnet.certificates.authority import OwnAuthority
+from api.context import Services
+from iarnet.certificates.internal_ca import OwnAuthority
 from workers.node import clock
 
 

@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from api.app import create_app
-from api.services import Services
+from api.context import Services
 from iarnet.errors import GatewayUnavailable
 from iarnet.models.component import Component, Ejection, Limits, Port
 from iarnet.models.traffic import Backend, Breaker, Endpoint, EndpointLoad, Route, Service

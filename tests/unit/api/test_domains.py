@@ -9,7 +9,7 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-from api.services import Services
+from api.context import Services
 from iarnet.errors import GatewayRefused, GatewayUnavailable
 from iarnet.models.domains import Certificate, Domain
 from tests.signing import Signer

@@ -6,7 +6,7 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-from api.document import MADE, precise
+from api.openapi.schema import MADE, precise
 
 pytestmark = pytest.mark.usefixtures("shop")
 V1 = "/api/v1"

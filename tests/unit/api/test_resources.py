@@ -8,12 +8,12 @@ import pytest
 from fastapi import FastAPI
 from temporalio.client import Client
 
-from api.existing import check_credential
-from api.services import Services
+from api.context import Services
+from api.validation.references import check_credential
 from iarnet.models.app import Settings
-from iarnet.models.change import Begin, ComponentProgress, Failure, Progress
 from iarnet.models.component import EnvVar
 from iarnet.models.provider import ProviderRegistration
+from iarnet.models.workflow_io import Begin, ComponentProgress, Failure, Progress
 from tests.contract.store.values import spec
 from tests.unit.api.conftest import GIT
 

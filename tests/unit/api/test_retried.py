@@ -4,10 +4,10 @@ from typing import Any
 
 import pytest
 
+from api.context import Services
 from api.routes.changes import _previous, _tried
-from api.services import Services
-from iarnet.models.change import Begin, ChangeRequest, DeploymentStatus, Failure, Progress
-from iarnet.planning.again import again, remembered
+from iarnet.models.workflow_io import Begin, ChangeRequest, DeploymentStatus, Failure, Progress
+from iarnet.planning.retry import again, remembered
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
 

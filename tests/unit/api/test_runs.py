@@ -5,7 +5,7 @@ from typing import Any, cast
 
 from temporalio.client import Client
 
-from api.runs import RunEnd, Runs
+from api.runs.status import RunEnd, Runs
 from iarnet.store.base import Store
 
 

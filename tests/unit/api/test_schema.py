@@ -18,18 +18,18 @@ from temporalio.client import Client
 from temporalio.common import SearchAttributeKey
 from temporalio.testing import WorkflowEnvironment
 
-from api.services import Services
+from api.context import Services
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from tests.depth import DEEP, LONGEST_S
 from tests.unit.api.conftest import DB, EDGES, TOKEN, TREE, WEB
 from tests.unit.api.played import Facts, player
 from workers.converter import CONVERTER
-from workers.search_attributes import ATTRIBUTES
-from workers.temporal_server import find
+from workers.temporal.embedded_server import find
+from workers.temporal.search_attributes import ATTRIBUTES
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]

@@ -3,11 +3,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from api import streams
-from api.bodies import git_source, slug
-from api.streams import Message, merge, stream
+from api.schemas.requests import git_source, slug
+from api.streaming import sse
+from api.streaming.sse import Message, merge, stream
 from iarnet.errors import InvalidInput, InvalidUrl, NotFound
-from iarnet.models.change import RestartRequest
+from iarnet.models.workflow_io import RestartRequest
 
 
 def message(text: str) -> Message:
@@ -39,7 +39,7 @@ async def test_an_error_in_the_middle_is_told_and_ends_the_stream() -> None:
 
 
 async def test_a_silent_stream_is_kept_open(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(streams, "PING_S", 0.01)
+    monkeypatch.setattr(sse, "PING_S", 0.01)
     go_on = asyncio.Event()
 
     async def silent() -> AsyncIterator[Message]:

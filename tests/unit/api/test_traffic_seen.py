@@ -6,8 +6,8 @@ from typing import Any
 import httpx
 import pytest
 
-from api.exposition import exposition
-from api.services import Services
+from api.context import Services
+from api.views.prometheus import exposition
 from iarnet.errors import GatewayUnavailable
 from iarnet.models.traffic import Backend, RecentTraffic, Route, ServiceTraffic
 from tests.unit.api.recording import RecordingGateway

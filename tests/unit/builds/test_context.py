@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.builds.context import RECIPE, exceptions, history, ignored_patterns, write_context
-from iarnet.builds.patterns import Patterns
+from iarnet.builds.dockerignore import Patterns
 
 
 def test_what_is_ignored_is_left_out_at_any_depth() -> None:

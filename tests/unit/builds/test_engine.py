@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
-from iarnet.builds.engine import BuildEngine
+from iarnet.builds.client import BuildEngine
 
 
 class Chatty:

@@ -2,7 +2,7 @@ import re
 
 import pytest
 
-from iarnet.builds.names import image_name
+from iarnet.builds.image_tags import image_name
 from iarnet.models.component import Build
 
 BUILD = Build(context="web", dockerfile="web/Dockerfile")

@@ -1,6 +1,6 @@
 from base64 import b64encode
 
-from iarnet.builds.output import LINES_KEPT, Output
+from iarnet.builds.build_log import LINES_KEPT, Output
 from iarnet.rpc.buildkit_pb2 import Log, Status, Step
 
 

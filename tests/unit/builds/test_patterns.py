@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.builds.context import ignored_patterns
-from iarnet.builds.patterns import Patterns
+from iarnet.builds.dockerignore import Patterns
 from tests.depth import searching
 
 

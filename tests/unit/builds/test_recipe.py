@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import pytest
 
-from iarnet.builds.recipe import Preamble, adapt, override
+from iarnet.builds.dockerfile_compat import Preamble, adapt, override
 from iarnet.errors import BuildFailed
 
 

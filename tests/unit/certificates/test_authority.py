@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.certificates.authority import SECRET, OwnAuthority
 from iarnet.certificates.base import Pair
+from iarnet.certificates.internal_ca import SECRET, OwnAuthority
 from iarnet.errors import AuthorityRefused
 from iarnet.models.domains import Challenge
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
@@ -90,7 +90,7 @@ async def test_a_client_believes_it_of_no_other_name(
     own = authority(secrets, names=["LOCALHOST."])
     trusted = await own.certificate()
     monkeypatch.setattr(own, "_names", ["localhost", "example.com"])
-    monkeypatch.setattr("iarnet.certificates.authority._permitted", lambda _: ["localhost", "example.com"])
+    monkeypatch.setattr("iarnet.certificates.internal_ca._permitted", lambda _: ["localhost", "example.com"])
     pair = await own.issue("example.com", unproven)
     with pytest.raises(ssl.SSLCertVerificationError, match="permitted subtree violation"):
         await greeted(tmp_path, pair, trusted, "example.com")

@@ -6,7 +6,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from iarnet.certificates.checking import check_given
+from iarnet.certificates.validation import check_given
 from iarnet.errors import InvalidCertificate
 from tests.unit.certificates.making import NOW, Key, curve, issuer, key_pem, leaf, pem
 

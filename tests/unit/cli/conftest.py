@@ -20,12 +20,11 @@ from temporalio.worker import Worker
 from typer.testing import CliRunner, Result
 
 from api.app import create_app
-from api.services import Services
+from api.context import Services
 from iarnet.cli.main import app as program
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Event, Revision
-from iarnet.models.change import Begin, Progress, ReplayReport
 from iarnet.models.component import Component, Limits, Port
 from iarnet.models.placement import Assignment, Placement, Rejection, Score
 from iarnet.models.plan import Plan
@@ -33,14 +32,15 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistr
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.source import GitSource, Source
 from iarnet.models.traffic import Breaker, Endpoint, EndpointLoad, RecentTraffic, Service, ServiceTraffic
+from iarnet.models.workflow_io import Begin, Progress, ReplayReport
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.base import Store
 from tests.stores import new_store
 from tests.unit.api.recording import RecordingGateway
 from tests.unit.cli.scripted import WORKFLOWS
-from workers.temporal_server import find
+from workers.temporal.embedded_server import find
 
 TOKEN = "correct-horse"
 COMMIT = "c" * 40

@@ -7,7 +7,10 @@ from tests.unit.api.played import CertificateWatch
 
 with workflow.unsafe.imports_passed_through():
     from iarnet.errors import InstanceExited, NothingToRun
-    from iarnet.models.change import (
+    from iarnet.models.instance import InstanceSpec
+    from iarnet.models.plan import Kept, Operation, Plan
+    from iarnet.models.reconciliation import Finding, ProviderReport, Reconciliation
+    from iarnet.models.workflow_io import (
         AnalyzeRequest,
         AnalyzeResult,
         ChangeRequest,
@@ -17,9 +20,6 @@ with workflow.unsafe.imports_passed_through():
         ImportResult,
         Progress,
     )
-    from iarnet.models.instance import InstanceSpec
-    from iarnet.models.plan import Kept, Operation, Plan
-    from iarnet.models.reconciliation import Finding, ProviderReport, Reconciliation
 
 COMMIT = "e" * 40
 

@@ -9,11 +9,11 @@ import httpx
 import pytest
 from typer.testing import CliRunner
 
-from iarnet.cli import synonyms
+from iarnet.cli import suggestions
 from iarnet.cli.arguments import counts, is_app, pairs, repository
 from iarnet.cli.client import Node
 from iarnet.cli.main import _program, app
-from iarnet.cli.show import of_component
+from iarnet.cli.output import of_component
 from iarnet.errors import InvalidInput
 
 
@@ -110,7 +110,7 @@ def test_words_of_other_tools_lead_to_the_command_that_does_it(call, word, here)
 
 
 def test_what_the_words_of_other_tools_lead_to_is_there(call):
-    for usage, words in synonyms._WORDS:
+    for usage, words in suggestions._WORDS:
         command, *rest = usage.split()
         assert command in _program.commands
         assert all(word in call(command, "--help").stdout for word in rest if word.startswith("--"))

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import typer
 
-from iarnet.cli import exits
+from iarnet.cli import exit_codes
 from iarnet.cli.main import EVERYWHERE, app
 
 TEXT = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
@@ -49,6 +49,6 @@ def test_the_options_that_all_commands_take():
 
 
 def test_every_exit_code():
-    codes = [value for name, value in vars(exits).items() if name.isupper() and isinstance(value, int)]
+    codes = [value for name, value in vars(exit_codes).items() if name.isupper() and isinstance(value, int)]
     assert [code for code in codes if f"| {code} |" not in TEXT] == []
     assert len(codes) == 9

@@ -10,10 +10,10 @@ import uvicorn
 from fastapi import FastAPI
 from typer.testing import CliRunner
 
-from iarnet.cli.check import Machine
-from iarnet.cli.checks import run_checks
+from iarnet.cli.doctor.checks import run_checks
+from iarnet.cli.doctor.result import Machine
 from iarnet.cli.main import app as program
-from iarnet.config import load_settings
+from iarnet.config.settings import load_settings
 
 
 @pytest.fixture
@@ -85,7 +85,7 @@ def test_what_is_missing_is_named_with_a_way_to_fix_it(look, flags, name, says, 
 def test_in_a_cluster_the_missing_provider_is_a_warning(look, tmp_path, monkeypatch):
     account = tmp_path / "token"
     account.write_text("t")
-    monkeypatch.setattr("workers.mode.SERVICE_ACCOUNT", account)
+    monkeypatch.setattr("workers.process.mode.SERVICE_ACCOUNT", account)
     pod = {**os.environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1"}
     found = look(environ=pod, docker__host="")
     assert (found["mode"].state, "providers add" in found["mode"].fix) == ("warn", True)

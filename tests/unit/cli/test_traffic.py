@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from iarnet.cli.traffic import _backend
+from iarnet.cli.commands.traffic import _backend
 from iarnet.errors import InvalidInput
 
 

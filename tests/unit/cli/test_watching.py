@@ -2,7 +2,7 @@
 
 import pytest
 
-from iarnet.cli.watching import built
+from iarnet.cli.commands.logs import built
 from iarnet.errors import InvalidInput
 
 DATABASE = {"name": "postgres", "image": "postgres:17"}

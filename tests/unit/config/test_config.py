@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.config import Settings, keys, load_settings, masked, node_name, value_of
+from iarnet.config.settings import Settings, keys, load_settings, masked, node_name, value_of
 from iarnet.errors import InvalidConfig
 from iarnet.models.resources import Resources
 

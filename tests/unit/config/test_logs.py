@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import structlog
 
-from iarnet import logs
-from iarnet.config_sections import Logging, Rotation
+from iarnet.config.sections import Logging, Rotation
+from iarnet.observability import logging as logs
 
 
 @pytest.fixture(autouse=True)

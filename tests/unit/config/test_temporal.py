@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.config import load_settings
+from iarnet.config.settings import load_settings
 from iarnet.errors import InvalidConfig
 
 

@@ -11,10 +11,11 @@ import pytest
 import yaml
 from compose_spec import PyCompose
 
-from iarnet.config import Settings, load_settings
+from iarnet.config.settings import Settings, load_settings
 from tests.contract import postgres
 from tests.e2e.topology import FILE, ROOT, composed
-from workers import mode, roles, temporal_server
+from workers.process import mode, roles
+from workers.temporal import embedded_server
 
 SERVICES = composed()["services"]
 
@@ -48,7 +49,7 @@ def test_temporal_is_the_version_that_is_built_for_the_tests() -> None:
 
 
 def test_temporal_and_its_ui_are_those_that_a_node_starts_itself() -> None:
-    command = [temporal_server.find(""), "--version"]
+    command = [embedded_server.find(""), "--version"]
     said = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout
     found = re.search(r"Server ([\d.]+), UI ([\d.]+)", said)
     assert found
@@ -58,7 +59,7 @@ def test_temporal_and_its_ui_are_those_that_a_node_starts_itself() -> None:
 def test_temporal_is_tuned_as_the_one_that_a_node_starts_itself() -> None:
     given = yaml.safe_load((ROOT / "deploy" / "temporal" / "dynamicconfig.yaml").read_text())
     tuned = {f"{key}={json.dumps(value)}" for key, [each] in given.items() for value in each.values()}
-    assert tuned == set(temporal_server.TUNED)
+    assert tuned == set(embedded_server.TUNED)
 
 
 def test_postgresql_is_the_version_of_the_tests() -> None:

@@ -16,7 +16,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Settings
 from iarnet.models.component import Component
-from workers.catalogue import WORKFLOWS
+from workers.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/README.md")])

@@ -14,7 +14,7 @@ from envoy.extensions.filters.network.http_connection_manager.v3.http_connection
 )
 from google.protobuf.json_format import MessageToDict
 
-from iarnet.gateway.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, Resources
+from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, Resources
 
 
 class FileEnvoy:

@@ -2,7 +2,7 @@
 
 import re
 
-from iarnet.gateway.breakers import breakers, kept, pattern
+from iarnet.gateway.envoy.stats.circuit_breakers import breakers, kept, pattern
 from iarnet.models.component import Limits
 from iarnet.models.traffic import Breaker
 from tests.unit.gateway.instances import service

@@ -7,8 +7,8 @@ import pytest
 from envoy.extensions.health_check.event_sinks.file.v3.file_pb2 import HealthCheckEventFileSink
 from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpProtocolOptions
 
-from iarnet.gateway.checks import BACK_WITHIN_S, active_check
-from iarnet.gateway.resources import CLUSTER, ENDPOINTS, resources
+from iarnet.gateway.envoy.config.health_checks import BACK_WITHIN_S, active_check
+from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, resources
 from iarnet.models.component import HealthCheck
 from tests.unit.gateway.instances import endpoint, service
 

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from iarnet.gateway.named import Hosts, Led, Ports
-from iarnet.gateway.resources import resources
+from iarnet.gateway.envoy.config.resources import resources
+from iarnet.gateway.envoy.config.virtual_hosts import Hosts, Led, Ports
 from iarnet.models.domains import Domain
 from iarnet.models.traffic import Backend, Route
 from tests.unit.gateway.instances import endpoint, service

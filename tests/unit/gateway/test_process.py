@@ -13,11 +13,13 @@ import pytest
 from structlog.testing import capture_logs
 
 from iarnet.errors import StoreUnavailable
-from iarnet.gateway import access_log, meter, process
-from iarnet.gateway.admin import Admin
-from iarnet.gateway.meter import Meter
-from iarnet.gateway.place import Place, place
-from iarnet.gateway.process import Envoy
+from iarnet.gateway.envoy.config import access_log
+from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.process.local import Envoy
+from iarnet.gateway.envoy.process.paths import Place, place
+from iarnet.gateway.envoy.stats import sampler
+from iarnet.gateway.envoy.stats.sampler import Meter
 from iarnet.models.traffic import Service
 
 WITHIN_S = 20.0
@@ -25,10 +27,10 @@ WITHIN_S = 20.0
 
 @pytest.fixture
 async def where(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Place]:
-    monkeypatch.setattr(process, "_AGAIN_S", 0.01)
+    monkeypatch.setattr(local, "_AGAIN_S", 0.01)
     made = place(tmp_path / "gateway")
     yield made
-    await process.stop(made)
+    await local.stop(made)
 
 
 @pytest.fixture
@@ -58,7 +60,7 @@ async def no_more_processes(*_: object, **__: object) -> None:
 async def test_it_is_started_again_as_soon_as_the_machine_lets_it(
     where: Place, what: str, refuses: Callable[..., object], told: str
 ) -> None:
-    envoy = await process.start(where)
+    envoy = await local.start(where)
     bootstrap = where.bootstrap.read_text()
     attempts = []
 
@@ -68,7 +70,7 @@ async def test_it_is_started_again_as_soon_as_the_machine_lets_it(
 
     with pytest.MonkeyPatch.context() as machine, capture_logs() as lines:
         machine.setattr(what, refusing)
-        async with going(process.keep(where, envoy)):
+        async with going(local.keep(where, envoy)):
             os.kill(envoy.pid, signal.SIGKILL)
             await until(lambda: len(attempts) > 3)
             assert [told in line.get("problem", "") for line in lines] == [False, True]
@@ -78,9 +80,9 @@ async def test_it_is_started_again_as_soon_as_the_machine_lets_it(
 
 
 async def test_it_is_started_again_without_its_log(where: Place) -> None:
-    envoy = await process.start(where)
+    envoy = await local.start(where)
     where.log.unlink()
-    async with going(process.keep(where, envoy)):
+    async with going(local.keep(where, envoy)):
         os.kill(envoy.pid, signal.SIGKILL)
         await until(lambda: runs_anew(where, envoy))
 
@@ -105,8 +107,8 @@ async def test_an_access_log_that_can_not_be_moved_is_moved_later(
 async def test_counting_goes_on_when_the_store_answers_again(
     where: Place, admin: Admin, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(meter, "SAMPLE_S", 0.01)
-    await process.start(where)
+    monkeypatch.setattr(sampler, "SAMPLE_S", 0.01)
+    await local.start(where)
     asked = 0
 
     async def services() -> list[Service]:
@@ -121,7 +123,7 @@ async def test_counting_goes_on_when_the_store_answers_again(
 
 
 async def runs_anew(where: Place, former: Envoy) -> bool:
-    found = await process.found(where)
+    found = await local.found(where)
     return found is not None and found != former
 
 

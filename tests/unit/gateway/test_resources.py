@@ -9,7 +9,7 @@ from envoy.extensions.filters.network.http_connection_manager.v3.http_connection
 )
 from xds.type.matcher.v3.ip_pb2 import IPMatcher
 
-from iarnet.gateway.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, Resources, resources
+from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, Resources, resources
 from iarnet.models.component import Ejection
 from iarnet.models.traffic import Backend, Endpoint, Route, Service
 from tests.unit.gateway.instances import endpoint, service

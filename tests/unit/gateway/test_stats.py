@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from iarnet.gateway.stats import Counts, Window, counted, kept, pattern, told
+from iarnet.gateway.envoy.stats.parser import Counts, Window, counted, kept, pattern, told
 from iarnet.models.traffic import RecentTraffic
 from tests.unit.gateway.instances import service
 

@@ -9,7 +9,7 @@ import grpc
 import httpx
 import pytest
 
-from iarnet.gateway.resources import Resources, resources
+from iarnet.gateway.envoy.config.resources import Resources, resources
 from iarnet.models.traffic import Backend, Endpoint, Route, Service
 from tests.unit.gateway.file_envoy import FileEnvoy
 from tests.unit.gateway.instances import Run, Web, echo, endpoint, free_port, service

@@ -2,7 +2,7 @@
 
 import httpx
 
-from iarnet.gateway.resources import resources
+from iarnet.gateway.envoy.config.resources import resources
 from tests.unit.gateway.file_envoy import FileEnvoy
 from tests.unit.gateway.instances import Run, endpoint, free_port, service
 

@@ -7,8 +7,8 @@ from envoy.config.route.v3.route_pb2 import RouteConfiguration
 from envoy.extensions.transport_sockets.tls.v3.secret_pb2 import Secret
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.gateway.delta import Answer, Batch, Conversation, Items, items
-from iarnet.gateway.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, SECRET
+from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, SECRET
+from iarnet.gateway.envoy.xds.delta_stream import Answer, Batch, Conversation, Items, items
 
 C, L = "shop/api", "shop/listener"
 

@@ -10,8 +10,8 @@ from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
 from iarnet.errors import GatewayUnavailable, Missing
-from iarnet.gateway.resources import CLUSTER, LISTENER, Resources
-from iarnet.gateway.xds import AdsServer
+from iarnet.gateway.envoy.config.resources import CLUSTER, LISTENER, Resources
+from iarnet.gateway.envoy.xds.server import AdsServer
 
 
 def resources(name: str) -> Resources:

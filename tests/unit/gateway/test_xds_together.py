@@ -3,9 +3,9 @@
 from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.gateway.delta import Answer, Conversation, Items, items
-from iarnet.gateway.outbox import Outbox
-from iarnet.gateway.resources import CLUSTER, LISTENER
+from iarnet.gateway.envoy.config.resources import CLUSTER, LISTENER
+from iarnet.gateway.envoy.xds.delta_stream import Answer, Conversation, Items, items
+from iarnet.gateway.envoy.xds.outbox import Outbox
 
 APPS = ("blog", "shop")
 

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.models.component import Component, EnvVar, Port
 from iarnet.models.domains import Domain
-from iarnet.planning.addresses import named, told
+from iarnet.planning.public_urls import named, told
 
 
 def web(name: str, value: str) -> Component:

@@ -15,8 +15,8 @@ from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import ServedPort
 from iarnet.planning.diff import Wanted, World, diff
-from iarnet.planning.notes import handed_over
-from iarnet.planning.serving import Serving, with_serving
+from iarnet.planning.gateway_ports import Serving, with_serving
+from iarnet.planning.plan_notes import handed_over
 
 NAMES = ["a", "b", "c"]
 PROVIDERS = ["p", "q"]

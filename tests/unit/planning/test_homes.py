@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState, ProviderStatus
 from iarnet.models.resources import GIB, Capacity, Resources
-from iarnet.planning.homes import ABSENT_S, carrier, is_absent
+from iarnet.planning.node_selection import ABSENT_S, carrier, is_absent
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 

@@ -3,7 +3,7 @@
 from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
-from iarnet.planning.lasting import lasting, stranded
+from iarnet.planning.irreversible import lasting, stranded
 
 
 def deploy(component: str, kind: str = "web", *volumes: Volume) -> Operation:

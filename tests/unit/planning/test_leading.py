@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from iarnet.models.traffic import Backend, Endpoint, EndpointState, Route, ServedPort
-from iarnet.planning.leading import Lead, Leading
+from iarnet.planning.route_resolution import Lead, Leading
 
 WEB = ServedPort(component="web", port=80)
 API = ServedPort(component="api", port=8080)

@@ -4,9 +4,9 @@ from itertools import permutations
 
 import pytest
 
-from iarnet.models.change import ComponentPhase
 from iarnet.models.plan import Kept, Operation, OperationKind
-from iarnet.planning.phases import Phases
+from iarnet.models.workflow_io import ComponentPhase
+from iarnet.planning.progress import Phases
 
 
 def replicas(kind: OperationKind, count: int, reason: str = "new") -> list[Operation]:

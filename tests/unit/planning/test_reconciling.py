@@ -14,7 +14,7 @@ from iarnet.models.reconciliation import Belonging, Finding
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Endpoint, Service
-from iarnet.planning.reconciling import CHANGING, Known, reconciled
+from iarnet.planning.drift import CHANGING, Known, reconciled
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 HERE, THERE = "engine", "other"

@@ -2,7 +2,7 @@
 
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import Kept, Operation
-from iarnet.planning.room import with_room
+from iarnet.planning.network_size import with_room
 
 
 def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.gateway.listeners import places
+from iarnet.gateway.envoy.config.listeners import places
 from iarnet.models.component import Component, Ejection, HealthCheck, Limits, Port
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import Protocol, ServedPort, Service
-from iarnet.planning.serving import ADDRESSES, Serving, served, with_serving
+from iarnet.planning.gateway_ports import ADDRESSES, Serving, served, with_serving
 
 WEB = ServedPort(component="web", port=8080, host_port=20000)
 API = ServedPort(component="api", port=8080)

@@ -18,7 +18,7 @@ from fastapi.responses import JSONResponse
 
 from iarnet.models.component import EnvVar
 from iarnet.models.provider import Capabilities, ProviderRegistration
-from iarnet.providers.docker.companion import Base
+from iarnet.providers.docker.gateway_container import Base
 from iarnet.providers.registry import DockerOptions, ProviderRegistry
 from tests.conftest import missing
 
@@ -160,7 +160,7 @@ async def _capabilities(url: str, *, gateway: bool) -> Capabilities:
 
 _BINDS = """
 import socket, subprocess, sys
-from iarnet.providers.docker.health import lowest_port
+from iarnet.providers.docker.engine_info import lowest_port
 child = "import socket; socket.socket().bind(('127.0.0.1', {}))"
 for port in (lowest_port() - 1, lowest_port()):
     ended = subprocess.run([sys.executable, "-c", child.format(port)], stderr=subprocess.DEVNULL)

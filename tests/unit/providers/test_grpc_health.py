@@ -7,8 +7,8 @@ import pytest
 
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
+from iarnet.providers.docker.client import Engine
 from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.engine import Engine
 from iarnet.providers.docker.probe import Prober
 from iarnet.providers.grpc_health import probe_grpc
 from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer

@@ -9,7 +9,7 @@ from iarnet.errors import (
     SourceError,
     StoreUnavailable,
 )
-from iarnet.sources.failures import failure, is_redirect, readable
+from iarnet.sources.git_errors import failure, is_redirect, readable
 
 
 @pytest.mark.parametrize(

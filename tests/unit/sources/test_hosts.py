@@ -3,7 +3,7 @@ import ipaddress
 import pytest
 
 from iarnet.errors import InvalidUrl, SourceError
-from iarnet.sources.hosts import addresses_of, is_public, refuse_private
+from iarnet.sources.ssrf_guard import addresses_of, is_public, refuse_private
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.sources.links import stays_inside
+from iarnet.sources.symlinks import stays_inside
 
 
 @pytest.mark.parametrize(

@@ -10,22 +10,22 @@ import pytest
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.builds.late import LateBuilder
-from iarnet.config import Settings
-from iarnet.gateway.direct import Direct
+from iarnet.builds.lazy import LateBuilder
+from iarnet.config.settings import Settings
+from iarnet.gateway.noop import Direct
 from iarnet.models.provider import ProviderRegistration
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import NodeMonitors
 from iarnet.providers.base import Provider
-from iarnet.providers.memory import MemoryProvider
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
 from tests.unit.workers.conftest import clock
-from workers.attaching import Attachments
-from workers.monitor import ProviderMonitor
-from workers.monitors import NodeMonitors
-from workers.remotes import BASE, Remotes
-from workflows.attributes import NODE
+from workers.wiring.providers import Attachments
+from workers.wiring.remote_gateways import BASE, Remotes
+from workflows.runtime.search_attributes import NODE
 
 NOBODY = ProviderRegistration(
     id="far", name="Far", type="docker", url="tcp://127.0.0.1:1", config={"insecure": "true"}

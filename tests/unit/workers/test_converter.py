@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 from temporalio.exceptions import ApplicationError
 
+from iarnet.models.activity_io import Effect
 from iarnet.models.base import Request
-from iarnet.models.change import ChangeRequest
-from iarnet.models.work import Effect
-from workers.catalogue import WORKFLOWS
+from iarnet.models.workflow_io import ChangeRequest
 from workers.converter import StrictPayloadConverter
+from workers.registry import WORKFLOWS
 
 CONVERTER = StrictPayloadConverter()
 EFFECT: dict[str, Any] = {

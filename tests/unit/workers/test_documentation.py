@@ -2,7 +2,7 @@ import sys
 
 import pytest
 
-from workers import documentation
+from workers.process import documentation
 
 
 @pytest.mark.parametrize(("terminal", "shown"), [(True, "http://here/docs?token=t"), (False, "http://here/docs")])

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.config import Settings
+from iarnet.config.settings import Settings
 from iarnet.errors import GatewayUnavailable, Missing
 from iarnet.gateway.base import Gateway
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.stores import new_store
-from workers.gateways import LateGateway, gateways
+from workers.wiring.gateways import LateGateway, gateways
 
 
 async def wanted() -> bool:

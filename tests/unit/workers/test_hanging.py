@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.source import GitSource
-from iarnet.providers.memory import MemoryProvider
+from iarnet.monitoring.liveness import HangDetector
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from tests.contract.provider_worlds import MemoryWorld, spec_of
 from tests.stores import new_store
-from workers.hanging import HangDetector
 
 CHECK = HealthCheck(type="tcp", interval_s=0.01, retries=2)
 WITHIN_S = 10.0
@@ -82,8 +82,8 @@ def reread_s() -> float:
 
 @pytest.fixture
 async def case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reread_s: float) -> AsyncIterator[Case]:
-    monkeypatch.setattr("workers.hanging._ROUND_S", 0.02)
-    monkeypatch.setattr("workers.hanging._REREAD_S", reread_s)
+    monkeypatch.setattr("iarnet.monitoring.liveness._ROUND_S", 0.02)
+    monkeypatch.setattr("iarnet.monitoring.liveness._REREAD_S", reread_s)
     store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
     await store.apps.create("app", GitSource(url="https://example.org/app.git"))
     made = Case(MemoryWorld("node", "app"), store)

@@ -3,10 +3,10 @@ from typing import Any
 
 import pytest
 
-from iarnet.config import Settings
-from iarnet.config_sections import DockerSettings
+from iarnet.config.sections import DockerSettings
+from iarnet.config.settings import Settings
 from iarnet.errors import Missing
-from workers.mode import detect, is_home, looks_for_docker, settled
+from workers.process.mode import detect, is_home, looks_for_docker, settled
 
 POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
 

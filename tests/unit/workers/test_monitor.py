@@ -8,20 +8,20 @@ from typing import Any, Literal
 
 import pytest
 
-from activities.caused import BY_DEPLOYING, BY_REMOVING, BY_RESTARTING
 from iarnet.errors import StoreUnavailable
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.noop import Direct
+from iarnet.models.activity_io import Batch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import EventKind, ProviderEvent
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
-from iarnet.models.work import Batch
-from iarnet.providers.memory import MemoryProvider
+from iarnet.monitoring.base import BY_DEPLOYING, BY_REMOVING, BY_RESTARTING
+from iarnet.monitoring.provider_monitor import ProviderMonitor, joined, news_among
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore
 from tests.contract.provider_worlds import eventually
 from tests.contract.store.values import spec
 from tests.unit.workers.conftest import clock
-from workers.monitor import ProviderMonitor, joined, news_among
 
 BEFORE, NOW = Resources(cpu_millis=1000, memory_bytes=2**30), Resources(cpu_millis=2000, memory_bytes=2**31)
 
@@ -192,8 +192,8 @@ def test_what_one_has_caused_oneself_is_no_news(
 
 @pytest.fixture
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("workers.monitor._RECONNECT_S", 0.01)
-    monkeypatch.setattr("workers.monitor._GRACE_S", 0.0)
+    monkeypatch.setattr("iarnet.monitoring.provider_monitor._RECONNECT_S", 0.01)
+    monkeypatch.setattr("iarnet.monitoring.provider_monitor._GRACE_S", 0.0)
 
 
 class Away:

@@ -8,18 +8,18 @@ import pytest
 from temporalio.client import Client
 from temporalio.testing import ActivityEnvironment
 
-from activities.watching import Watching
+from activities.watches import Watching
 from iarnet.errors import NotFound
-from iarnet.gateway.direct import Direct
-from iarnet.models.work import Attach, Batch
-from iarnet.providers.memory import MemoryProvider
+from iarnet.gateway.noop import Direct
+from iarnet.models.activity_io import Attach, Batch
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import NodeMonitors
+from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from iarnet.store.sql import SqlStore
 from tests.unit.workers.conftest import clock
-from workers.gateways import NodeGateways
-from workers.monitor import ProviderMonitor
-from workers.monitors import NodeMonitors
+from workers.wiring.gateways import NodeGateways
 
 
 class Told:

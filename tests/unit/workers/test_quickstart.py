@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from workers import quickstart
+from workers.process import quickstart
 
 
 @pytest.fixture(autouse=True)

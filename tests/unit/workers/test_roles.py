@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.config import Settings
-from iarnet.config_sections import DockerSettings, Temporal
+from iarnet.config.sections import DockerSettings, Temporal
+from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
-from workers import mode, roles
-from workers.roles import Role
+from workers.process import mode, roles
+from workers.process.roles import Role
 
 SHARED = "postgresql://iarnet@db/iarnet"
 

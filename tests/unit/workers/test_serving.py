@@ -3,8 +3,8 @@
 import asyncio
 import socket
 
-from iarnet.config_sections import Address
-from workers.serving import _listen
+from iarnet.config.sections import Address
+from workers.process.http_server import _listen
 
 
 async def test_no_part_of_an_answer_is_held_back() -> None:

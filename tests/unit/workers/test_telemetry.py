@@ -3,8 +3,8 @@
 import asyncio
 import socket
 
-from iarnet import tracing
-from workers.telemetry import tracing_to
+from iarnet.observability import tracing
+from workers.process.telemetry import tracing_to
 
 # A request to a collector is given up after ten.
 SOON_S = 8.0

@@ -1,7 +1,7 @@
 import pytest
 
 from iarnet.errors import Missing
-from workers.temporal_refusal import refusal
+from workers.temporal.connection_errors import refusal
 
 
 @pytest.mark.parametrize(

@@ -11,14 +11,14 @@ import pytest
 from structlog.testing import capture_logs
 
 from iarnet.errors import Missing
-from workers import temporal_server
-from workers.temporal import Connection
-from workers.temporal_server import TemporalServer
+from workers.temporal import embedded_server
+from workers.temporal.client import Connection
+from workers.temporal.embedded_server import TemporalServer
 
 
 async def test_it_is_started_again_as_soon_as_the_machine_lets_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(temporal_server, "_LOOK_S", 0.01)
-    monkeypatch.setattr(temporal_server, "_AGAIN_S", 0.01)
+    monkeypatch.setattr(embedded_server, "_LOOK_S", 0.01)
+    monkeypatch.setattr(embedded_server, "_AGAIN_S", 0.01)
     ended = TemporalServer(pid=2**22, created=0.0, port=7233, ui_port=8233)
     up = TemporalServer(os.getpid(), psutil.Process().create_time(), 7233, 8233)
     refusals = [OSError("No space left on device"), BlockingIOError("fork"), Missing("it says nothing")]
@@ -32,7 +32,7 @@ async def test_it_is_started_again_as_soon_as_the_machine_lets_it(monkeypatch: p
         return up
 
     with capture_logs() as lines:
-        keeping = asyncio.create_task(temporal_server.keep(ended, launch))
+        keeping = asyncio.create_task(embedded_server.keep(ended, launch))
         await started.wait()
         keeping.cancel()
         with contextlib.suppress(asyncio.CancelledError):

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.direct import Direct
+from iarnet.gateway.composite import Together
+from iarnet.gateway.noop import Direct
 from iarnet.models.traffic import Endpoint, EndpointLoad, Service
 from iarnet.providers.registry import LOCAL
-from workers.together import Together
 
 
 class Rows:

@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.analysis.ecosystems.node import Node
+from iarnet.analysis.ecosystems.node.detector import Node
 from iarnet.analysis.ecosystems.static import Static
 from tests.unit.analysis.ecosystems.recognising import ask, found, package
 

@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.analysis.ecosystems.go import Go
+from iarnet.analysis.ecosystems.go.detector import Go
 from tests.unit.analysis.ecosystems.recognising import (
     ask,
     clue,

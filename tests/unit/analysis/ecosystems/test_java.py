@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.analysis.ecosystems.java import Java
+from iarnet.analysis.ecosystems.java.detector import Java
 from iarnet.analysis.services import by_driver
 from iarnet.errors import InvalidComponent
 from tests.unit.analysis.ecosystems.recognising import ask, clue, found, given, optional, port, required

@@ -2,7 +2,7 @@
 
 import pytest
 
-from iarnet.analysis.ecosystems.node import Node
+from iarnet.analysis.ecosystems.node.detector import Node
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
 from tests.unit.analysis.ecosystems.recognising import found, package, port

@@ -3,7 +3,7 @@ import json
 import pytest
 
 from iarnet.analysis.base import Profile
-from iarnet.analysis.ecosystems.node import Node
+from iarnet.analysis.ecosystems.node.detector import Node
 from iarnet.errors import InvalidComponent
 from tests.unit.analysis.ecosystems.recognising import (
     ask,

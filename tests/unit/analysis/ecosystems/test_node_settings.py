@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from iarnet.analysis.ecosystems.node import Node
+from iarnet.analysis.ecosystems.node.detector import Node
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
 from tests.unit.analysis.ecosystems.recognising import found, package, required

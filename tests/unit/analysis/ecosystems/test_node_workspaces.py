@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from iarnet.analysis.ecosystems.node import Node
+from iarnet.analysis.ecosystems.node.detector import Node
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
 from iarnet.models.component import Component

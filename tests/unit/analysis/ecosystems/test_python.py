@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from iarnet.analysis.ecosystems.python import Python
+from iarnet.analysis.ecosystems.python.detector import Python
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
 from tests.unit.analysis.ecosystems.recognising import ask, clue, codes, found, given, optional, port, required

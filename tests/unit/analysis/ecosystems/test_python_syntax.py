@@ -2,8 +2,8 @@
 
 import pytest
 
-from iarnet.analysis.ecosystems.python import Python
-from iarnet.analysis.ecosystems.python_syntax import parse_most
+from iarnet.analysis.ecosystems.python.detector import Python
+from iarnet.analysis.ecosystems.python.syntax import parse_most
 from tests.unit.analysis.ecosystems.recognising import codes, found
 
 SHOP = """import os

@@ -4,8 +4,8 @@ import dockerfile as parser
 import pytest
 
 from iarnet.analysis.base import Profile
+from iarnet.analysis.dockerfiles.dockerfile import cmd, needs_shell, with_exec
 from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
-from iarnet.analysis.recipes.dockerfile import cmd, needs_shell, with_exec
 from tests.unit.analysis.ecosystems.recognising import ask, package
 
 PROGRAMS = {

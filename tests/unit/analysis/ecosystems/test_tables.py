@@ -6,9 +6,9 @@ import shlex
 import pytest
 
 from iarnet.analysis.ecosystems.elixir import Elixir
-from iarnet.analysis.ecosystems.go import Go
-from iarnet.analysis.ecosystems.node import Node
-from iarnet.analysis.ecosystems.python import Python
+from iarnet.analysis.ecosystems.go.detector import Go
+from iarnet.analysis.ecosystems.node.detector import Node
+from iarnet.analysis.ecosystems.python.detector import Python
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
 from tests.unit.analysis.ecosystems.recognising import found

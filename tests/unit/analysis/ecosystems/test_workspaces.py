@@ -2,8 +2,8 @@
 
 import pytest
 
-from iarnet.analysis.ecosystems.go import Go
-from iarnet.analysis.ecosystems.python import Python
+from iarnet.analysis.ecosystems.go.detector import Go
+from iarnet.analysis.ecosystems.python.detector import Python
 from tests.unit.analysis.ecosystems.recognising import found
 
 UV = {

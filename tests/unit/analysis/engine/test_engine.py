@@ -3,7 +3,7 @@ import json
 import pytest
 
 from iarnet.analysis.document import document
-from iarnet.analysis.ecosystems.python import Python
+from iarnet.analysis.ecosystems.python.detector import Python
 from iarnet.analysis.edges import points
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.memory import MemoryTree
