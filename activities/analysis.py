@@ -31,7 +31,7 @@ class Analyzing:
             if analysis is not None and is_current(analysis) and is_final(analysis):
                 return _result(source, analysis, cached=True)
             found = await self._analyser.analyze(request.app, source.tree, source.git.subdir)
-            found = found.model_copy(update={"tree": source.part, "edition": edition()})
+            found = found.model_copy(update={"tree": source.part, "analyzer_digest": edition()})
             await self._store.facts.save_analysis(request.app, found)
             return _result(source, found, cached=False)
 

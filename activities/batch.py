@@ -11,7 +11,7 @@ from activities.errors import failure_of, redacted, typed
 from activities.heartbeat import heartbeating
 from activities.instances import Deploying
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import BatchNews, Effect, EffectBatch, Step
+from iarnet.models.activity_io import BatchProgress, OperationBatch, OperationInput, Step
 from iarnet.models.workflow_io import Failure
 from iarnet.secrets.base import Secrets
 
@@ -21,7 +21,7 @@ _TELL_S = 1.0
 class Batching:
     def __init__(self, deploying: Deploying, secrets: Secrets) -> None:
         self._secrets = secrets
-        self._effects: dict[str, Callable[[Effect], Awaitable[object]]] = {
+        self._effects: dict[str, Callable[[OperationInput], Awaitable[object]]] = {
             "pull": deploying.pull_image,
             "deploy": deploying.deploy_instance,
             "ready": deploying.await_instance,
@@ -29,7 +29,7 @@ class Batching:
         }
 
     @activity.defn
-    async def carry_out_batch(self, batch: EffectBatch) -> BatchNews:
+    async def execute_batch(self, batch: OperationBatch) -> BatchProgress:
         """Each as soon as those that it stands behind are done. Its run hears once a second what has happened, and
         of the rest by the result. It fails with the first of them that has, so that the timeline shows where."""
         untold: list[Step] = []
@@ -42,9 +42,9 @@ class Batching:
         if failures:
             await _tell(batch.signal, untold)
             raise typed(failures[0])
-        return BatchNews(steps=tuple(untold))
+        return BatchProgress(steps=tuple(untold))
 
-    async def _attempt(self, effect: Effect) -> Step | None:
+    async def _attempt(self, effect: OperationInput) -> Step | None:
         """How it ended; None where another attempt may end otherwise."""
         operation = effect.operation
         try:
@@ -63,7 +63,10 @@ class _Pass:
     """Once through a batch."""
 
     def __init__(
-        self, batch: EffectBatch, attempt: Callable[[Effect], Awaitable[Step | None]], note: Callable[[Step], None]
+        self,
+        batch: OperationBatch,
+        attempt: Callable[[OperationInput], Awaitable[Step | None]],
+        note: Callable[[Step], None],
     ) -> None:
         self._batch = batch
         self._attempt = attempt
@@ -74,16 +77,16 @@ class _Pass:
     async def run(self) -> list[Failure]:
         """Cancelled, it waits for what it has cancelled."""
         async with asyncio.TaskGroup() as group:
-            self._tasks = {each.operation.id: group.create_task(self._done(each)) for each in self._batch.effects}
+            self._tasks = {each.operation.id: group.create_task(self._done(each)) for each in self._batch.operations}
         return self._failures
 
-    async def _done(self, effect: Effect) -> bool:
+    async def _done(self, effect: OperationInput) -> bool:
         if before := [self._tasks[id] for id in effect.operation.after if id in self._tasks]:
             await asyncio.wait(before)
-        stopped = self._failures and not self._batch.undoing
+        stopped = self._failures and not self._batch.rolling_back
         if stopped or not all(each.result() for each in before):
             return False
-        self._note(Step(operation=effect.operation.id, state="begun"))
+        self._note(Step(operation=effect.operation.id, state="started"))
         if (end := await self._attempt(effect)) is None:
             return False
         self._note(end)
@@ -104,5 +107,5 @@ async def _tell(signal: str, untold: list[Step]) -> None:
     run = activity.client().get_workflow_handle(info.workflow_id or "", run_id=info.workflow_run_id)
     if steps := tuple(untold):
         with suppress(RPCError):
-            await run.signal(signal, BatchNews(steps=steps))
+            await run.signal(signal, BatchProgress(steps=steps))
             del untold[: len(steps)]

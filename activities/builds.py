@@ -10,7 +10,7 @@ from temporalio import activity
 from activities.heartbeat import heartbeating
 from iarnet.builds.base import Builder
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
@@ -32,7 +32,7 @@ class Building:
         self._turns = asyncio.Semaphore(AT_ONCE)
 
     @activity.defn
-    async def build_image(self, effect: Effect) -> BuildResult:
+    async def build_image(self, effect: OperationInput) -> BuildResult:
         """Build, or find it built. The output is kept with the component, also of a build that failed."""
         request = effect.operation.build
         assert request is not None, "a build operation carries its request"

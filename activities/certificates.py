@@ -13,7 +13,7 @@ from activities.options import QUEUE
 from iarnet.certificates.base import Issuer, Pair
 from iarnet.errors import Conflict, GatewayError, GatewayRefused, NotFound, RateLimited
 from iarnet.gateway.base import Gateway
-from iarnet.models.activity_io import CertificateWatchState, DomainProblem, Issue, Issued, Upkeep
+from iarnet.models.activity_io import CertificateStatus, CertificateWatchState, DomainProblem, IssueInput, IssueResult
 from iarnet.models.app import Event
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.runtime import fault_injection
@@ -48,13 +48,13 @@ class Certifying:
         self._clock = clock
 
     @activity.defn
-    async def look_at_domain(self, host: str) -> Upkeep:
+    async def get_certificate_status(self, host: str) -> CertificateStatus:
         try:
             domain = await self._store.domains.get(host)
         except NotFound:
-            return Upkeep()
+            return CertificateStatus()
         certificate = await self._store.domains.certificate(host)
-        return Upkeep(
+        return CertificateStatus(
             app=domain.app,
             kind=domain.certificate,
             renew_at=_renew_at(certificate) if certificate else None,
@@ -62,7 +62,7 @@ class Certifying:
         )
 
     @activity.defn
-    async def issue_certificate(self, issue: Issue) -> Issued:
+    async def issue_certificate(self, issue: IssueInput) -> IssueResult:
         """Get one, write it down, and have it used. Raises what an `Issuer` raises, `GatewayError`, `NotFound`, and
         `Conflict` when the domain wants another one by now."""
         async with heartbeating():
@@ -70,7 +70,7 @@ class Certifying:
             try:
                 pair = await self._issuers[issue.kind].issue(issue.host, partial(self._prove, app))
             except RateLimited as error:
-                return Issued(problem=error.message, again_in_s=error.again_in_s)
+                return IssueResult(problem=error.message, retry_after_s=error.retry_after_s)
             finally:
                 await self._store.domains.delete_challenges(issue.host)
             domain = await self._store.domains.get(issue.host)
@@ -85,12 +85,12 @@ class Certifying:
                 activity.logger.warning("a certificate waits for the gateway: %s", error.message)
             except GatewayError as error:
                 # It is there, and taken over with the next change: nothing that another certificate would mend.
-                return Issued(renew_at=_renew_at(pair.certificate), problem=error.message)
+                return IssueResult(renew_at=_renew_at(pair.certificate), problem=error.message)
             await self._forget_others(pair.certificate)
-            return Issued(renew_at=_renew_at(pair.certificate))
+            return IssueResult(renew_at=_renew_at(pair.certificate))
 
     @activity.defn
-    async def note_problem(self, noted: DomainProblem) -> None:
+    async def set_domain_error(self, noted: DomainProblem) -> None:
         """Said once; a domain that is gone has none."""
         try:
             domain = await self._store.domains.get(noted.host)
@@ -103,7 +103,7 @@ class Certifying:
             await self._tell(domain, "certificate.failed", f"{domain.host}: {noted.problem}")
 
     @activity.defn
-    async def forget_keys(self, host: str) -> None:
+    async def delete_certificate_keys(self, host: str) -> None:
         """Of a domain that is gone. Which they are is asked first: it may come back meanwhile, with a new one."""
         known = await self._secrets.names(f"tls/{host}")
         try:

@@ -10,11 +10,11 @@ from iarnet.analysis_service.base import is_current
 from iarnet.errors import GatewayError, NotFound
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import Outcome
-from iarnet.models.app import AppStatus, Event, Settings
+from iarnet.models.activity_io import FinishInput
+from iarnet.models.app import AppOverrides, AppStatus, Event
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
-from iarnet.models.workflow_io import AnalyzeRequest, Begin, ChangeResult, Deployment
+from iarnet.models.workflow_io import AnalyzeRequest, BeginInput, ChangeResult, Deployment
 from iarnet.observability.tracing import trace_id
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -44,7 +44,7 @@ class Recording:
         self._gateway = gateway or Direct()
 
     @activity.defn
-    async def begin_change(self, begin: Begin) -> Deployment:
+    async def begin_change(self, begin: BeginInput) -> Deployment:
         """Raise the app's epoch and record the deployment; the same run gets the same one again."""
         node = await self._carrier(begin.app)
         deployment = await self._store.facts.begin(begin.model_copy(update={"node": node, "trace": trace_id()}))
@@ -53,14 +53,14 @@ class Recording:
         return deployment
 
     @activity.defn
-    async def analysed_commit(self, request: AnalyzeRequest) -> str:
+    async def get_analyzed_commit(self, request: AnalyzeRequest) -> str:
         """The commit, or without one the newest, if it is known what is in it; else nothing."""
         source = await self._store.facts.source(request.app, request.commit)
         analysis = await self._store.facts.analysis(request.app, source.part) if source else None
         return source.commit if source and analysis and is_current(analysis) else ""
 
     @activity.defn
-    async def finish_change(self, outcome: Outcome) -> ChangeResult:
+    async def finish_change(self, outcome: FinishInput) -> ChangeResult:
         """Record what runs now, how it ended, and who may forget what.
 
         In this order: whoever reads that it has ended may ask for the next change of what runs.
@@ -80,7 +80,7 @@ class Recording:
             for domain in domains:
                 await self._unnamed(domain.host)
         why = f": {outcome.failure.message}" if outcome.failure else ""
-        if left := outcome.progress.not_undone:
+        if left := outcome.progress.rollback_leftovers:
             why += f"; not undone: {'; '.join(left)}"
         await self._tell(deployment, f"change.{outcome.status}", f"deployment {deployment.id} {outcome.status}{why}")
         return ChangeResult(
@@ -107,7 +107,7 @@ class Recording:
         except GatewayError:
             return []  # a change that needs it has failed over that
 
-    async def _give_back(self, outcome: Outcome, running: list[Instance]) -> None:
+    async def _give_back(self, outcome: FinishInput, running: list[Instance]) -> None:
         """What was reserved for this change, or one before it that was cut short, and never used; and what is held by
         what is gone. An app that ran once keeps its ports, stopped or not."""
         deployment = outcome.deployment
@@ -123,7 +123,7 @@ class Recording:
         if not (running or app.revision):
             await self._store.ledger.release_ports(deployment.app)
 
-    async def _settle(self, outcome: Outcome, running: list[Instance]) -> None:
+    async def _settle(self, outcome: FinishInput, running: list[Instance]) -> None:
         deployment = outcome.deployment
         apps = self._store.apps
         if outcome.status == "succeeded" and outcome.kind == "deploy":
@@ -133,11 +133,11 @@ class Recording:
             fault_injection.reached("revision.running")
         else:
             await apps.set_status(deployment.app, _status(outcome, running), deployment.epoch)
-        if outcome.taken_back:
+        if outcome.reverted_overrides:
             app = await apps.get(deployment.app)
             last = await self._store.facts.revision(app.name, app.revision)
-            before = last.settings if last else Settings()
-            await apps.set_settings(app.name, as_before(app.settings, before, outcome.taken_back))
+            before = last.settings if last else AppOverrides()
+            await apps.set_settings(app.name, as_before(app.settings, before, outcome.reverted_overrides))
 
     def _addresses(self, running: list[Instance], services: list[Service]) -> dict[str, str]:
         """Of what the instances publish themselves, and of what the gateway does for them."""
@@ -158,7 +158,7 @@ class Recording:
         await self._store.facts.add_event(event)
 
 
-def _status(outcome: Outcome, running: list[Instance]) -> AppStatus:
+def _status(outcome: FinishInput, running: list[Instance]) -> AppStatus:
     if outcome.status == "succeeded":
         return "stopped" if outcome.kind == "stop" else "running"
     if outcome.status == "failed":

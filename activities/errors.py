@@ -76,8 +76,8 @@ def typed(failure: Failure) -> ApplicationError:
     named = not failure.component or failure.message.startswith(failure.component)
     component = "" if named else f"{failure.component}: "
     message = _told(component + failure.message, failure.hint)
-    if failure.not_undone:
-        message = f"{message.removesuffix('.')}. Not undone: {'; '.join(failure.not_undone)}."
+    if failure.rollback_leftovers:
+        message = f"{message.removesuffix('.')}. Not undone: {'; '.join(failure.rollback_leftovers)}."
     return ApplicationError(message, failure.model_dump(mode="json"), type=failure.code, non_retryable=True)
 
 

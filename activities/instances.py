@@ -11,7 +11,7 @@ from activities.startup.failure_logs import explain
 from activities.startup.readiness import wait_until
 from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.gateway.base import Gateways
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import Service
 from iarnet.monitoring.base import BY_DEPLOYING, BY_REMOVING, Handling
@@ -37,7 +37,7 @@ class Deploying:
         self._handling = handling
 
     @activity.defn
-    async def serve_app(self, effect: Effect) -> None:
+    async def serve_app(self, effect: OperationInput) -> None:
         """Have the gateway listen for what the operation says, and lead to what runs already."""
         operation = effect.operation
         provider = self._providers.get(operation.provider_id)
@@ -53,7 +53,7 @@ class Deploying:
                     await gateway.admit(instance)
 
     @activity.defn
-    async def pull_image(self, effect: Effect) -> None:
+    async def pull_image(self, effect: OperationInput) -> None:
         """From a registry, or from where it was built; nothing where it is there."""
         operation = effect.operation
         async with heartbeating():
@@ -64,7 +64,7 @@ class Deploying:
                 raise
 
     @activity.defn
-    async def deploy_instance(self, effect: Effect) -> Instance:
+    async def deploy_instance(self, effect: OperationInput) -> Instance:
         """Create or adopt the instance, and wait until it is what the operation asks for."""
         spec = effect.operation.spec
         assert spec is not None, "a deploy operation carries its spec"
@@ -84,7 +84,7 @@ class Deploying:
                 raise
 
     @activity.defn
-    async def await_instance(self, effect: Effect) -> Instance:
+    async def await_instance(self, effect: OperationInput) -> Instance:
         """Wait for an instance that another operation has started."""
         spec = effect.operation.spec
         assert spec is not None, "a ready operation carries its spec"
@@ -97,7 +97,7 @@ class Deploying:
                 raise
 
     @activity.defn
-    async def remove_instance(self, effect: Effect) -> None:
+    async def remove_instance(self, effect: OperationInput) -> None:
         """Drain, stop and remove it, then forget its row and what it had reserved."""
         operation = effect.operation
         provider = self._providers.get(operation.provider_id)
@@ -119,7 +119,7 @@ class Deploying:
                 await self._store.instances.forget(operation.instance, operation.provider_id, lease=lease)
 
     @activity.defn
-    async def release_provider(self, effect: Effect) -> None:
+    async def release_provider(self, effect: OperationInput) -> None:
         """Remove what is left of the app on a provider besides instances."""
         operation = effect.operation
         provider = self._providers.get(operation.provider_id)
@@ -129,7 +129,7 @@ class Deploying:
             fault_injection.reached("services.closed")
             await provider.release(effect.app, effect.epoch, operation.volumes)
 
-    async def _refuse_stale(self, effect: Effect) -> None:
+    async def _refuse_stale(self, effect: OperationInput) -> None:
         """A provider would, too, but its gateway does not, and comes first. Raises `StaleEpoch`."""
         app = await self._store.apps.get(effect.app)
         if app.epoch > effect.epoch:
@@ -140,7 +140,7 @@ class Deploying:
             )
 
     async def _settled(
-        self, effect: Effect, provider: Provider, spec: InstanceSpec, recorded: Instance | None = None
+        self, effect: OperationInput, provider: Provider, spec: InstanceSpec, recorded: Instance | None = None
     ) -> Instance:
         """Users come once it is healthy; what has only been started gets them with its `ready` operation."""
         instance = await wait_until(provider, spec, effect.operation.until, recorded)
@@ -152,13 +152,15 @@ class Deploying:
         return instance
 
 
-async def _services(provider: Provider, effect: Effect) -> list[Service]:
-    app, ports, room = effect.app, effect.operation.serves, effect.operation.room
+async def _services(provider: Provider, effect: OperationInput) -> list[Service]:
+    app, ports, room = effect.app, effect.operation.serves, effect.operation.network_size
     if not ports:
         return []
-    slots = sorted({0, *(port.slot for port in ports)})
+    slots = sorted({0, *(port.address_index for port in ports)})
     networks = {slot: await provider.network(app, slot, room) for slot in slots}
-    return [Service(app=app, provider_id=provider.info.id, **dict(p), **dict(networks[p.slot])) for p in ports]
+    return [
+        Service(app=app, provider_id=provider.info.id, **dict(p), **dict(networks[p.address_index])) for p in ports
+    ]
 
 
 async def _left(provider: Provider, before: Sequence[Service], after: Sequence[Service]) -> None:

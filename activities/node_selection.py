@@ -45,6 +45,6 @@ class Placing:
         self._carrier = carrier
 
     @activity.defn
-    async def this_node(self, app: str = "") -> str:
+    async def select_node(self, app: str = "") -> str:
         """The node that does what concerns this app: the one whose worker took this up, if it can."""
         return await self._carrier(app)

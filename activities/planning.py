@@ -11,15 +11,15 @@ from activities.options import builds_queue, node_queue
 from activities.prepare.host_ports import HostPorts
 from activities.prepare.revisions import Revising, Target
 from activities.prepare.snapshot import Scene, look
-from iarnet.errors import AlreadyExists, IarnetError, NoRoom, PayloadTooLarge, ProviderUnavailable
-from iarnet.models.activity_io import Prepare
+from iarnet.errors import AlreadyExists, IarnetError, InsufficientCapacity, PayloadTooLarge, ProviderUnavailable
+from iarnet.models.activity_io import PrepareInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease, Place
 from iarnet.models.placement import Placement
-from iarnet.models.plan import Lasting, Operation, Plan
+from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import SelectRequest
 from iarnet.placement.place import place
@@ -66,7 +66,7 @@ class Planning:
         self._node = node
 
     @activity.defn
-    async def prepare_change(self, prepare: Prepare) -> Plan | None:
+    async def prepare_change(self, prepare: PrepareInput) -> Plan | None:
         """Plan, place and reserve. A dry run writes nothing. Raises whatever makes the change impossible.
 
         None when this is not the node that the change is of, on which its sources and providers are.
@@ -96,7 +96,7 @@ class Planning:
             await self._reserve([selected(request, c, provider, until) for c, provider in asked], scene)
         return placement
 
-    async def _away(self, prepare: Prepare, scene: Scene) -> Plan:
+    async def _away(self, prepare: PrepareInput, scene: Scene) -> Plan:
         """Nothing of the app is wanted any more."""
         active = [s.info.id for s in self._within_reach(scene) if s.status == "active"]
         volumes = await self._volumes(prepare)
@@ -118,25 +118,25 @@ class Planning:
             operations=operations,
             kept=kept,
             notes=tuple(left_behind(scene.actual, scene.unreachable)),
-            lasting=_lasting(prepare, operations, scene),
+            irreversible_effects=_lasting(prepare, operations, scene),
         )
 
-    async def _old_edges(self, prepare: Prepare, scene: Scene) -> Sequence[Edge]:
+    async def _old_edges(self, prepare: PrepareInput, scene: Scene) -> Sequence[Edge]:
         """Among what is there: of a change that is undone, those of what it has made."""
         there = scene.previous
-        if prepare.undoes:
-            there = await self._store.facts.revision(prepare.request.app, prepare.undoes)
+        if prepare.reverted_revision:
+            there = await self._store.facts.revision(prepare.request.app, prepare.reverted_revision)
         return there.edges if there else ()
 
-    async def _volumes(self, prepare: Prepare) -> tuple[str, ...]:
+    async def _volumes(self, prepare: PrepareInput) -> tuple[str, ...]:
         """Those of every revision: also a component that is gone by now, or never came up, may have left one."""
         if prepare.kind != "delete" or prepare.request.keep_data:
             return ()
         revisions = await self._store.facts.revisions(prepare.request.app)
-        held = ((v.of or c.name, v.name) for r in revisions for c in r.components for v in c.volumes)
+        held = ((v.owner_component or c.name, v.name) for r in revisions for c in r.components for v in c.volumes)
         return tuple(sorted({f"{component}/{volume}" for component, volume in held}))
 
-    async def _towards(self, prepare: Prepare, scene: Scene) -> Plan:
+    async def _towards(self, prepare: PrepareInput, scene: Scene) -> Plan:
         target = await self._revising.target(prepare)
         revision = target.revision
         request = prepare.request
@@ -144,7 +144,7 @@ class Planning:
         scope = closure(request.components, names, revision.edges) if request.components else None
         try:
             placement = self._place(request.avoid_providers, revision, scene, scope)
-        except NoRoom as error:
+        except InsufficientCapacity as error:
             raise _awaited(prepare, scene, error) from None
         wanted, serving, notes = await self._wanted(prepare, target, placement, scene, scope)
         _refuse_clashes(wanted, await self._store.instances.list(names={each.spec.name for each in wanted}))
@@ -185,7 +185,7 @@ class Planning:
                 *handed_over(operations),
                 *left_behind(scene.actual, scene.unreachable),
             ),
-            lasting=_lasting(prepare, operations, scene),
+            irreversible_effects=_lasting(prepare, operations, scene),
         )
 
     def _within_reach(self, scene: Scene) -> list[ProviderState]:
@@ -207,7 +207,7 @@ class Planning:
         )
 
     async def _wanted(
-        self, prepare: Prepare, target: Target, placement: Placement, scene: Scene, scope: set[str] | None
+        self, prepare: PrepareInput, target: Target, placement: Placement, scene: Scene, scope: set[str] | None
     ) -> tuple[list[Wanted], dict[str, Serving], list[str]]:
         wanted: list[Wanted] = []
         notes: list[str] = []
@@ -236,7 +236,7 @@ class Planning:
             held = await self._held(provider_id, offered, scene)
             serving[provider_id], direct = scene.serving(provider_id, offered, host_ports, scope, held)
             notes += [*more, *direct]
-            through = {port.component: port.slot for port in serving[provider_id].after}
+            through = {port.component: port.address_index for port in serving[provider_id].after}
             for component in here:
                 build = target.builds.get(component.name)
                 wanted += [Wanted(spec, provider_id, build) for spec in specs(component, served=through)]
@@ -254,11 +254,11 @@ class Planning:
         moved = {(e.from_, e.to) for each in serving.values() for e in revision.edges if e.to in each.moved}
         users = {user for user, _ in moved}
         specs = [await self._store.instances.spec(i.name) for i in scene.actual if i.component in users]
-        return {s.component for s in specs if s and any((s.component, name) in moved for name in s.hosts)}
+        return {s.component for s in specs if s and any((s.component, name) in moved for name in s.gateway_hosts)}
 
     async def _reserve(self, rooms: list[Lease], scene: Scene) -> None:
         limits = {
-            provider_id: state.capacity.total.minus(state.capacity.used.minus(state.ours))
+            provider_id: state.capacity.total.minus(state.capacity.used.minus(state.managed_usage))
             for provider_id, state in scene.states.items()
         }
         if rooms:
@@ -266,7 +266,7 @@ class Planning:
             fault_injection.reached("room.reserved")
 
 
-def _awaited(prepare: Prepare, scene: Scene, error: NoRoom) -> IarnetError:
+def _awaited(prepare: PrepareInput, scene: Scene, error: InsufficientCapacity) -> IarnetError:
     """What undoes a change can wait for the provider that the app is on, which may be starting again."""
     away = sorted(scene.unreachable - {*prepare.request.avoid_providers})
     if not (prepare.compensation and away):
@@ -291,7 +291,7 @@ def _routed(plan: Plan, scene: Scene, node: str) -> Plan:
 
 def _batched(plan: Plan) -> Plan:
     """What can't be taken back stays alone: of that it must be known for sure whether it was begun."""
-    alone = {each.operation for each in plan.lasting}
+    alone = {each.operation for each in plan.irreversible_effects}
     return plan.model_copy(update={"batches": batches(plan.operations, alone)})
 
 
@@ -310,7 +310,7 @@ def _refuse_clashes(wanted: Sequence[Wanted], called_so: Sequence[Instance]) -> 
             )
 
 
-def _lasting(prepare: Prepare, operations: Sequence[Operation], scene: Scene) -> tuple[Lasting, ...]:
+def _lasting(prepare: PrepareInput, operations: Sequence[Operation], scene: Scene) -> tuple[IrreversibleEffect, ...]:
     """What undoing would leave; or, when this is what undoes, what it leaves."""
     if prepare.compensation:
         return stranded(scene.actual, scene.unreachable)

@@ -45,7 +45,7 @@ async def begin_reconciliation(client: Client, provider_id: str) -> None:
     """After a provider has come, or come back. One that runs already sees the same."""
     await client.start_workflow(
         "Reconcile",
-        Reconciliation(provider_id=provider_id, looks=_LOOKS),
+        Reconciliation(provider_id=provider_id, max_passes=_LOOKS),
         id=f"reconcile.{provider_id}",
         task_queue=QUEUE,
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
@@ -244,7 +244,12 @@ class Reconciling:
         """Under the lock of all changes of the app. While there is time its watch goes first, which was told of what
         has a row."""
         app, heals = finding.app, finding.action == "heal"
-        if heals and finding.name in look.known.here and look.order.looks > 1 and await self._is_open(f"watch.{app}"):
+        if (
+            heals
+            and finding.name in look.known.here
+            and look.order.max_passes > 1
+            and await self._is_open(f"watch.{app}")
+        ):
             return "left", "its watch has been told"
         cause: Cause = "recover" if finding.kind == "application" else "heal" if heals else "stop"
         if not await self._start_change(ChangeRequest(app=app, cause=cause, fetch=False)):

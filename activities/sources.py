@@ -53,7 +53,7 @@ class Sourcing:
             await self._sources.forget(app.name)
 
     @activity.defn
-    async def forget_source(self, request: ChangeRequest) -> None:
+    async def delete_source(self, request: ChangeRequest) -> None:
         """Remove the code, the images and, unless data is kept that needs them, the secrets made for an app."""
         async with heartbeating():
             await self._sources.forget(request.app)

@@ -15,7 +15,14 @@ from activities.reconcile import begin_reconciliation
 from activities.startup.readiness import wait_until
 from iarnet.errors import InstanceFailed, NotFound
 from iarnet.gateway.base import Gateways
-from iarnet.models.activity_io import Attach, Batch, HealthWatchState, Hold, Mend, Mended
+from iarnet.models.activity_io import (
+    FollowInput,
+    HealthWatchState,
+    Hold,
+    ProviderEventBatch,
+    RestartInput,
+    RestartResult,
+)
 from iarnet.models.app import App, Event
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.workflow_io import ChangeRequest
@@ -29,7 +36,7 @@ from iarnet.store.base import Clock, Store
 class Monitors(Protocol):
     """The watchers of this node, one per provider."""
 
-    def follow(self, provider_id: str, cursor: int) -> AsyncIterator[Batch]:
+    def follow(self, provider_id: str, cursor: int) -> AsyncIterator[ProviderEventBatch]:
         """Numbered batches after `cursor`, and then as they come, also of one that is attached only later."""
         ...
 
@@ -57,7 +64,7 @@ class Watching:
         self._clock = clock
 
     @activity.defn
-    async def follow_provider(self, attach: Attach) -> None:
+    async def follow_provider(self, attach: FollowInput) -> None:
         """Tell `provider.{id}` every batch of changes; the heartbeat carries the cursor over a crash.
 
         Raises `NotFound` for a provider that nobody has ever attached.
@@ -67,7 +74,7 @@ class Watching:
         async with heartbeating():
             await self._require_known(attach.provider_id)
             async for batch in self._monitors.follow(attach.provider_id, cursor):
-                await watch.signal("observed", batch)
+                await watch.signal("provider_events", batch)
                 if batch.status == "active":
                     await begin_reconciliation(self._client, attach.provider_id)
                 activity.heartbeat(batch.cursor)
@@ -80,30 +87,30 @@ class Watching:
             raise NotFound(f"This node does not watch {provider_id}.", where=provider_id, hint="iarnet providers ls")
 
     @activity.defn
-    async def mend_instance(self, mend: Mend) -> Mended:
+    async def restart_instance(self, mend: RestartInput) -> RestartResult:
         """Restart in place what has ended or hangs. An instance that is well, or not wanted, is left alone."""
         async with heartbeating():
             spec = await self._store.instances.spec(mend.instance)
-            if spec is None or (spec.kind == "job" and mend.reason != "asked"):
-                return Mended(outcome="ignored")
+            if spec is None or (spec.kind == "job" and mend.reason != "requested"):
+                return RestartResult(outcome="ignored")
             provider = self._providers.get(mend.provider_id)
             try:
                 instance = await provider.inspect(mend.instance)
                 if instance is None:
-                    return Mended(outcome="gone")
+                    return RestartResult(outcome="gone")
                 if await _is_well(mend, instance, provider, spec):
                     # Whoever has restarted it may have died over it.
                     await self._store.instances.record(instance)
                     await self._gateways.get(mend.provider_id).admit(instance)
-                    return Mended(outcome="ignored")
+                    return RestartResult(outcome="ignored")
                 await self._restart(provider, spec)
             except NotFound:
-                return Mended(outcome="gone")
+                return RestartResult(outcome="gone")
             except InstanceFailed as error:
                 # It repeats what the instance's own check has printed.
                 why = self._secrets.redact(error.message)
                 await self._tell(mend.app, mend.component, mend.instance, "instance.restart-failed", why)
-                return Mended(outcome="failed", detail=why)
+                return RestartResult(outcome="failed", detail=why)
             await self._tell(
                 mend.app,
                 mend.component,
@@ -111,7 +118,7 @@ class Watching:
                 "instance.restarted",
                 f"{mend.component} was restarted: {_why(mend, instance)}",
             )
-            return Mended(outcome="restarted")
+            return RestartResult(outcome="restarted")
 
     async def _restart(self, provider: Provider, spec: InstanceSpec) -> None:
         """Users are led elsewhere until it is ready again."""
@@ -127,19 +134,19 @@ class Watching:
         await gateway.admit(instance)
 
     @activity.defn
-    async def give_up(self, mend: Mend) -> None:
+    async def mark_degraded(self, mend: RestartInput) -> None:
         """Say that restarting does not help."""
         await self._store.apps.set_status(mend.app, "degraded")
         await self._tell(
             mend.app,
             mend.component,
             mend.instance,
-            "instance.given-up",
+            "instance.crash-loop",
             f"{mend.component} keeps failing; it is still restarted, after longer and longer pauses",
         )
 
     @activity.defn
-    async def recovered(self, name: str) -> None:
+    async def mark_recovered(self, name: str) -> None:
         """Say that all that kept failing is well again, unless a change says more."""
         app = await self._store.apps.get(name)
         if app.status == "degraded":
@@ -188,7 +195,7 @@ class Watching:
         return bool(await newest.memo_value("asker", "") == asker)
 
     @activity.defn
-    async def change_is_open(self, app: str, run_id: str) -> bool:
+    async def is_change_running(self, app: str, run_id: str) -> bool:
         """Whether the change that holds components still runs."""
         try:
             description = await self._client.get_workflow_handle(f"change.{app}", run_id=run_id).describe()
@@ -214,7 +221,7 @@ class Watching:
         )
 
     @activity.defn
-    async def tell_watch(self, app: str, hold: Hold | None = None) -> None:
+    async def signal_health_watch(self, app: str, hold: Hold | None = None) -> None:
         """The watch has heard of the `hold`, or without one that it is to end. An app that never ran has none."""
         watch = self._client.get_workflow_handle(f"watch.{app}")
         try:
@@ -224,7 +231,7 @@ class Watching:
                 raise
 
     @activity.defn
-    async def home_of(self, provider_id: str) -> str:
+    async def get_home_node(self, provider_id: str) -> str:
         """The node that can reach it. Raises `NotFound`."""
         states = {s.info.id: s for s in await self._store.providers.states()}
         if provider_id not in states:
@@ -232,15 +239,17 @@ class Watching:
         return states[provider_id].info.home
 
     @activity.defn
-    async def apps_on(self, provider_id: str) -> list[str]:
+    async def list_provider_apps(self, provider_id: str) -> list[str]:
         """The apps that have instances there."""
         return sorted({i.app for i in await self._store.instances.list(provider_id=provider_id)})
 
     @activity.defn
-    async def targets(self, app: str, component: str) -> list[Mend]:
+    async def list_restart_targets(self, app: str, component: str) -> list[RestartInput]:
         """What a person's `restart` means: every instance, or those of one component. Raises `NotFound`."""
         found = [
-            Mend(app=app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="asked")
+            RestartInput(
+                app=app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="requested"
+            )
             for i in await self._store.instances.list(app=app)
             if component in ("", i.component) and i.state == "running"
         ]
@@ -276,17 +285,17 @@ def _asker() -> str:
     return f"{info.workflow_run_id}/{info.activity_id}"
 
 
-async def _is_well(mend: Mend, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
+async def _is_well(mend: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
     """What is told of an instance may be over by now."""
-    if instance.state != "running" or mend.reason == "asked":
+    if instance.state != "running" or mend.reason == "requested":
         return False
     if mend.reason == "died":
         return True
     return spec.health is None or (await provider.probe(instance.name, spec.health)).ready
 
 
-def _why(mend: Mend, before: Instance) -> str:
-    if mend.reason == "asked":
+def _why(mend: RestartInput, before: Instance) -> str:
+    if mend.reason == "requested":
         return "somebody asked for it"
     if mend.reason == "unhealthy":
         return "it stopped answering"

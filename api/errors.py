@@ -27,10 +27,10 @@ from iarnet.errors import (
     Forbidden,
     IarnetError,
     InvalidInput,
-    Missing,
     NodeUnreachable,
     NotFound,
     PayloadTooLarge,
+    PrerequisiteMissing,
     Unauthorized,
     error_from,
 )
@@ -205,17 +205,17 @@ def _from_rpc(error: RPCError) -> IarnetError:
         return NotFound(f"Temporal has no such run: {error.message}", hint="finished runs are kept for 30 days")
     if "search attribute" in error.message.lower():
         hint = "register the IarnetApp, IarnetCause and IarnetNode search attributes (type Keyword) in the namespace"
-        return Missing(f"Temporal refuses: {error.message}", where="temporal", hint=hint)
+        return PrerequisiteMissing(f"Temporal refuses: {error.message}", where="temporal", hint=hint)
     return incident(error)
 
 
-def _silent(message: str) -> Missing:
+def _silent(message: str) -> PrerequisiteMissing:
     hint = "run `iarnet doctor`, and try again once it is back"
-    return Missing(f"Temporal does not answer: {message}", where="temporal", hint=hint)
+    return PrerequisiteMissing(f"Temporal does not answer: {message}", where="temporal", hint=hint)
 
 
 def _documented(kinds: list[type[IarnetError]]) -> dict[str, Any]:
-    codes = sorted({kind.__name__ for kind in kinds}) or ["Refused"]
+    codes = sorted({kind.__name__ for kind in kinds}) or ["BadRequest"]
     content: dict[str, Any] = {"application/problem+json": {"schema": {"$ref": "#/components/schemas/Problem"}}}
     if kinds:
         content["application/problem+json"]["examples"] = {kind.__name__: {"value": _example(kind)} for kind in kinds}

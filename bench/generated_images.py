@@ -127,7 +127,7 @@ def _of_component(engine: _Engine, case: Case, analysis: Analysis, component: Co
 def _beyond(analysis: Analysis, component: Component, here: frozenset[str]) -> str:
     """Why it can't be judged here."""
     build = component.build
-    if build is None or build.recipe is None:
+    if build is None or build.dockerfile_inline is None:
         return "not generated"
     if not component.ports:
         return "without a port"
@@ -142,7 +142,7 @@ def _beyond(analysis: Analysis, component: Component, here: frozenset[str]) -> s
 
 def _bases(component: Component, here: frozenset[str]) -> dict[str, str]:
     """The base images that its recipe names, and what the engine has in their place: "" for nothing."""
-    recipe = component.build.recipe if component.build else None
+    recipe = component.build.dockerfile_inline if component.build else None
     wanted = adapt(recipe or "", where=component.name, args={}, base_images={}).bases
     return {base: base if base in here else _nearest(base, here) for base in wanted}
 
@@ -164,7 +164,7 @@ def _tried(engine: _Engine, name: str, root: Path, component: Component) -> Outc
     tag = f"iarnet-bench-building:{secrets.token_hex(6)}"
     try:
         recipe = adapt(
-            component.build.recipe or "", where=name, args={}, base_images=_bases(component, engine.images)
+            component.build.dockerfile_inline or "", where=name, args={}, base_images=_bases(component, engine.images)
         ).text
         if problem := _built(engine, root / component.build.context, recipe, tag):
             reason = next((reason for reason, words in _BEYOND.items() if words.search(problem)), "build")

@@ -1,7 +1,7 @@
 """Every refusal, as one tree. Each says what was wrong (`message`), where, and what to do next (`hint`).
 
 IarnetError
-├── Refused             400  the request can't be carried out as it is written
+├── BadRequest          400  the request can't be carried out as it is written
 │   ├── InvalidInput         a value of the wrong form
 │   │   └── InvalidCertificate 422  one that can't be used, or not for that name
 │   ├── InvalidConfig        a configuration key or value
@@ -9,7 +9,7 @@ IarnetError
 │   ├── InvalidComponent     a component description that contradicts itself
 │   ├── NothingToRun    422  a repository in which analysis finds no component
 │   ├── DependencyCycle 422  components that need each other in a circle
-│   ├── MissingSetting  422  a required setting that nobody has given
+│   ├── MissingVariable  422  a required setting that nobody has given
 │   ├── WrongWorkflowId      a workflow started under an ID that is not its lock
 │   └── PayloadTooLarge 413  more than a workflow can carry
 ├── Unauthorized        401  no token, or not a valid one
@@ -27,7 +27,7 @@ IarnetError
 │   ├── AccessDenied
 │   └── SourceTooLarge
 ├── BuildFailed         422  a Dockerfile that does not build
-├── NoRoom              409  no provider can take a component
+├── InsufficientCapacity              409  no provider can take a component
 ├── ProviderError       502  a provider answered with an error
 │   ├── ProviderUnavailable  it can't be reached (retryable)
 │   ├── NodeUnreachable      the node that owns it does not answer
@@ -46,7 +46,7 @@ IarnetError
 │   └── RateLimited     429  it was asked too often
 ├── Cancelled           409  somebody cancelled it
 ├── StoreUnavailable    503  the database does not answer (retryable)
-└── Missing             503  a part of this machine that is needed and not there
+└── PrerequisiteMissing 503  a part of this machine that is needed and not there
 """
 
 from typing import Any, ClassVar
@@ -95,11 +95,11 @@ class IarnetError(Exception):
         }
 
 
-class Refused(IarnetError):
+class BadRequest(IarnetError):
     status = 400
 
 
-class InvalidInput(Refused):
+class InvalidInput(BadRequest):
     pass
 
 
@@ -107,35 +107,35 @@ class InvalidCertificate(InvalidInput):
     status = 422
 
 
-class InvalidConfig(Refused):
+class InvalidConfig(BadRequest):
     pass
 
 
-class InvalidUrl(Refused):
+class InvalidUrl(BadRequest):
     pass
 
 
-class InvalidComponent(Refused):
+class InvalidComponent(BadRequest):
     pass
 
 
-class NothingToRun(Refused):
+class NothingToRun(BadRequest):
     status = 422
 
 
-class DependencyCycle(Refused):
+class DependencyCycle(BadRequest):
     status = 422
 
 
-class MissingSetting(Refused):
+class MissingVariable(BadRequest):
     status = 422
 
 
-class WrongWorkflowId(Refused):
+class WrongWorkflowId(BadRequest):
     pass
 
 
-class PayloadTooLarge(Refused):
+class PayloadTooLarge(BadRequest):
     status = 413
 
 
@@ -204,7 +204,7 @@ class BuildFailed(IarnetError):
     status = 422
 
 
-class NoRoom(IarnetError):
+class InsufficientCapacity(IarnetError):
     status = 409
 
 
@@ -277,10 +277,10 @@ class AuthorityRefused(AuthorityError):
 
 
 class RateLimited(AuthorityError):
-    """`again_in_s`: how long it wants to be left alone."""
+    """`retry_after_s`: how long it wants to be left alone."""
 
     status = 429
-    again_in_s: float = 3600.0
+    retry_after_s: float = 3600.0
 
 
 class Cancelled(IarnetError):
@@ -292,7 +292,7 @@ class StoreUnavailable(IarnetError):
     retryable = True
 
 
-class Missing(IarnetError):
+class PrerequisiteMissing(IarnetError):
     status = 503
 
 

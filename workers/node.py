@@ -37,7 +37,7 @@ from iarnet.analysis_service.project_paths import Projects
 from iarnet.builds.docker import DockerBuilder
 from iarnet.builds.lazy import LateBuilder
 from iarnet.config.settings import Loaded, Settings
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import Together
 from iarnet.gateway.refresh_loop import follow
 from iarnet.models.resources import Resources
@@ -146,7 +146,7 @@ async def _traces(stack: AsyncExitStack, settings: Settings) -> Sequence[Interce
         telemetry = await asyncio.to_thread(import_module, "workers.process.telemetry")
     except ImportError as error:
         # `xds-protos` has old copies of some of its files, and an installer may have put them on top.
-        raise Missing(
+        raise PrerequisiteMissing(
             f"Traces can't be sent with what is installed: {error}",
             where="telemetry.endpoint",
             hint="pip install --force-reinstall --no-deps opentelemetry-proto googleapis-common-protos",
@@ -334,26 +334,26 @@ def _activities(settings: Settings, adapters: Adapters, watching: Watching, clie
     return Activities(
         anywhere=[
             recording.begin_change,
-            recording.analysed_commit,
+            recording.get_analyzed_commit,
             recording.finish_change,
             planning.prepare_change,
-            placing.this_node,
-            watching.targets,
-            watching.give_up,
-            watching.recovered,
+            placing.select_node,
+            watching.list_restart_targets,
+            watching.mark_degraded,
+            watching.mark_recovered,
             watching.start_change,
-            watching.change_is_open,
+            watching.is_change_running,
             watching.ensure_watch,
-            watching.tell_watch,
-            watching.home_of,
-            watching.apps_on,
-            certifying.look_at_domain,
-            certifying.note_problem,
-            certifying.forget_keys,
+            watching.signal_health_watch,
+            watching.get_home_node,
+            watching.list_provider_apps,
+            certifying.get_certificate_status,
+            certifying.set_domain_error,
+            certifying.delete_certificate_keys,
         ],
         here=[
             sourcing.import_source,
-            sourcing.forget_source,
+            sourcing.delete_source,
             analyzing.analyze_source,
             planning.select_providers,
             deploying.serve_app,
@@ -362,8 +362,8 @@ def _activities(settings: Settings, adapters: Adapters, watching: Watching, clie
             deploying.await_instance,
             deploying.remove_instance,
             deploying.release_provider,
-            Batching(deploying, secrets).carry_out_batch,
-            watching.mend_instance,
+            Batching(deploying, secrets).execute_batch,
+            watching.restart_instance,
             certifying.issue_certificate,
             reconciling.reconcile_provider,
         ],

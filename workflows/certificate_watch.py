@@ -9,7 +9,7 @@ from activities.certificates import Certifying
 from activities.errors import failure_of
 from activities.node_selection import Placing
 from activities.options import ISSUE, LOCAL, QUEUE, WATCH, node_queue
-from iarnet.models.activity_io import CertificateWatchState, DomainProblem, Issue, Issued, Upkeep
+from iarnet.models.activity_io import CertificateStatus, CertificateWatchState, DomainProblem, IssueInput, IssueResult
 from iarnet.models.domains import CertificateKind
 from workflows.runtime.activity_calls import on_node
 from workflows.runtime.interceptor import one_input
@@ -64,25 +64,25 @@ class CertificateWatch:
     def state(self) -> CertificateWatchState:
         return self._state
 
-    async def _look(self) -> Upkeep:
+    async def _look(self) -> CertificateStatus:
         return await workflow.execute_activity_method(
-            Certifying.look_at_domain, self._state.host, task_queue=QUEUE, **WATCH
+            Certifying.get_certificate_status, self._state.host, task_queue=QUEUE, **WATCH
         )
 
-    async def _leave(self, upkeep: Upkeep) -> None:
+    async def _leave(self, upkeep: CertificateStatus) -> None:
         if not upkeep.kind:
             await workflow.execute_activity_method(
-                Certifying.forget_keys, self._state.host, task_queue=QUEUE, **WATCH
+                Certifying.delete_certificate_keys, self._state.host, task_queue=QUEUE, **WATCH
             )
 
-    async def _keep(self, upkeep: Upkeep, kind: CertificateKind, *, asked: bool) -> datetime | None:
+    async def _keep(self, upkeep: CertificateStatus, kind: CertificateKind, *, asked: bool) -> datetime | None:
         """When there is something to do again; None: when somebody says so."""
-        if kind == "given":
+        if kind == "uploaded":
             return await self._tell_when_expired(upkeep.expires_at)
         if upkeep.renew_at and kind == self._state.kind and workflow.now() < upkeep.renew_at:
             return upkeep.renew_at
-        if self._state.again_at and workflow.now() < self._state.again_at and not asked:
-            return self._state.again_at
+        if self._state.retry_at and workflow.now() < self._state.retry_at and not asked:
+            return self._state.retry_at
         return await self._get(upkeep, kind)
 
     async def _tell_when_expired(self, expires_at: datetime | None) -> datetime | None:
@@ -92,25 +92,25 @@ class CertificateWatch:
         await self._note(f"Its certificate expired on {expires_at:%Y-%m-%d %H:%M} UTC. Give a new one.")
         return None
 
-    async def _get(self, upkeep: Upkeep, kind: CertificateKind) -> datetime:
+    async def _get(self, upkeep: CertificateStatus, kind: CertificateKind) -> datetime:
         issued = await self._issue(kind)
         if issued.renew_at:
             self._state = CertificateWatchState(host=self._state.host, kind=kind)
             await self._note(issued.problem)
             return max(issued.renew_at, workflow.now() + _SHORTEST)
         pause_s = min(_FIRST_PAUSE_S * 3 ** min(self._state.failures, 9), _LONGEST_PAUSE_S)
-        again_at = workflow.now() + timedelta(seconds=max(pause_s, issued.again_in_s))
-        self._state = self._state.model_copy(update={"failures": self._state.failures + 1, "again_at": again_at})
+        retry_at = workflow.now() + timedelta(seconds=max(pause_s, issued.retry_after_s))
+        self._state = self._state.model_copy(update={"failures": self._state.failures + 1, "retry_at": retry_at})
         await self._note(issued.problem + _remaining(upkeep.expires_at))
-        return again_at
+        return retry_at
 
-    async def _issue(self, kind: CertificateKind) -> Issued:
+    async def _issue(self, kind: CertificateKind) -> IssueResult:
         try:
-            node = await workflow.execute_local_activity_method(Placing.this_node, **LOCAL)
+            node = await workflow.execute_local_activity_method(Placing.select_node, **LOCAL)
             return await on_node(
                 node_queue(node),
                 Certifying.issue_certificate,
-                Issue(host=self._state.host, kind=kind),
+                IssueInput(host=self._state.host, kind=kind),
                 summary=f"get a certificate: {kind}",
                 options=ISSUE,
             )
@@ -118,14 +118,14 @@ class CertificateWatch:
             if is_cancelled_exception(error):
                 raise
             failure = failure_of(error)
-            return Issued(problem=f"{failure.message.removesuffix('.')}. {failure.hint}".strip())
+            return IssueResult(problem=f"{failure.message.removesuffix('.')}. {failure.hint}".strip())
 
     async def _note(self, problem: str) -> None:
         """What was found out of a domain that is another one by now is no longer true."""
         self._problem = problem
         if not self._changed:
             noted = DomainProblem(host=self._state.host, problem=problem)
-            await workflow.execute_activity_method(Certifying.note_problem, noted, task_queue=QUEUE, **WATCH)
+            await workflow.execute_activity_method(Certifying.set_domain_error, noted, task_queue=QUEUE, **WATCH)
 
     async def _sleep(self, kind: CertificateKind, until: datetime | None) -> None:
         workflow.set_current_details(self._details(kind, until))

@@ -11,13 +11,20 @@ from datetime import timedelta
 from functools import partial
 
 from temporalio import workflow
-from temporalio.exceptions import ActivityError, FailureError, is_cancelled_exception
+from temporalio.exceptions import FailureError, is_cancelled_exception
 
 from activities.errors import application_error, failure_of
 from activities.options import LOOK, MEND, QUEUE, WATCH, node_queue
 from activities.watches import Watching
 from iarnet.errors import InstanceFailed
-from iarnet.models.activity_io import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
+from iarnet.models.activity_io import (
+    HealthWatchState,
+    Hold,
+    ProviderEventBatch,
+    RestartHistory,
+    RestartInput,
+    RestartResult,
+)
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
 from workflows.runtime.interceptor import one_input
@@ -32,12 +39,6 @@ _BAD = ("died", "oom", "unhealthy", "removed")
 _CHANGE = "start.change"
 _PAUSE = "pause.change"
 _GUARD = "guard.holds"
-# Patches: runs that began before them go on as they did (`HealthWatch-unheard` and `-given-up` in `tests/replay`).
-_HOLD_AFTER_END = "a hold after the end begins anew"
-_FAILURES_COUNT = "what fails is told or tried again"
-_GOES_ON = "what keeps failing is restarted ever more rarely"
-_IN_TURN = "replicas are restarted in turn"
-_SLEEPS_ON = "a hold that is given back wakes nobody"
 
 
 @workflow.defn
@@ -75,7 +76,7 @@ class HealthWatch:
             self._ended = self._wanted = False
 
     @workflow.signal
-    def observed(self, news: Batch) -> None:
+    def provider_events(self, news: ProviderEventBatch) -> None:
         """Instances changed on a provider, or the provider itself went or came back."""
         self._pending |= {e.instance.name: e for e in news.events if e.kind in _BAD}
         if news.status == "unreachable":
@@ -91,7 +92,7 @@ class HealthWatch:
     def hold(self, hold: Hold) -> None:
         """A change takes components, or gives them back; what it holds is not mended meanwhile."""
         if not hold.release:
-            if self._ended and not self._wanted and workflow.patched(_HOLD_AFTER_END):
+            if self._ended and not self._wanted:
                 # What was known is of instances that are gone.
                 self._know(HealthWatchState(app=self._app))
                 self._wanted = True
@@ -109,12 +110,12 @@ class HealthWatch:
     async def restart(self, request: RestartRequest) -> int:
         """Restart instances in place, replicas in turn; how many. Fails when one does not come up again."""
         targets = await workflow.execute_activity_method(
-            Watching.targets, args=[self._app, request.component], task_queue=QUEUE, **LOOK
+            Watching.list_restart_targets, args=[self._app, request.component], task_queue=QUEUE, **LOOK
         )
         # Its end is what was asked for, and no reason to restart it once more.
         asked = {mend.instance for mend in targets} - self._asked
         self._asked |= asked
-        rows = _replicas(targets) if workflow.patched(_IN_TURN) else [[mend] for mend in targets]
+        rows = _replicas(targets)
         try:
             ended = await asyncio.gather(*(self._restart_in_turn(row) for row in rows))
         finally:
@@ -199,7 +200,7 @@ class HealthWatch:
 
     def _is_over(self) -> bool:
         """Asked after an activity: one that ends well although it was cancelled leaves its caller uncancelled."""
-        return self._ended and workflow.patched(_FAILURES_COUNT)
+        return self._ended
 
     async def _mend(self, event: ProviderEvent) -> None:
         """Until it is well again."""
@@ -214,7 +215,7 @@ class HealthWatch:
         pause = self._budgets.take(event.instance.name, workflow.time())
         if pause is None:
             await self._give_up(_order(self._app, event))
-            if self._ended or not workflow.patched(_GOES_ON):
+            if self._ended:
                 return None
             event = await self._rest(event)
         elif pause:
@@ -235,7 +236,7 @@ class HealthWatch:
             self._resting.discard(name)
         return self._pending.pop(name, event)
 
-    async def _is_done(self, name: str, mended: Mended) -> bool:
+    async def _is_done(self, name: str, mended: RestartResult) -> bool:
         """What kept failing is well when it has been so since its last restart."""
         if mended.outcome == "restarted":
             return not self._budgets.given_up(name)
@@ -245,17 +246,17 @@ class HealthWatch:
             await self._take_back(name)
         return mended.outcome != "failed"
 
-    async def _give_up(self, mend: Mend) -> None:
+    async def _give_up(self, mend: RestartInput) -> None:
         """Said once, until it is well or a change gives it another chance."""
         name = mend.instance
         if self._budgets.given_up(name):
             return
         self._budgets.give_up(name)
         try:
-            await workflow.execute_activity_method(Watching.give_up, mend, task_queue=QUEUE, **WATCH)
+            await workflow.execute_activity_method(Watching.mark_degraded, mend, task_queue=QUEUE, **WATCH)
         except FailureError:
             # Said the next time, then. A release may have cleared it meanwhile.
-            if self._budgets.given_up(name) and workflow.patched(_FAILURES_COUNT):
+            if self._budgets.given_up(name):
                 self._budgets.give_up(name, given_up=False)
             raise
 
@@ -266,9 +267,9 @@ class HealthWatch:
             return
         self._budgets.forget(name)
         if not self._budgets.given_up():
-            await workflow.execute_activity_method(Watching.recovered, self._app, task_queue=QUEUE, **WATCH)
+            await workflow.execute_activity_method(Watching.mark_recovered, self._app, task_queue=QUEUE, **WATCH)
 
-    async def _restart_in_turn(self, mends: Sequence[Mend]) -> tuple[Mend, str] | None:
+    async def _restart_in_turn(self, mends: Sequence[RestartInput]) -> tuple[RestartInput, str] | None:
         """The first that does not come up again, and why. The others are left alone: they may be all that serves."""
         for mend in mends:
             mended = await self._restart(mend)
@@ -276,26 +277,24 @@ class HealthWatch:
                 return mend, mended.detail
         return None
 
-    async def _restart(self, mend: Mend) -> Mended:
+    async def _restart(self, mend: RestartInput) -> RestartResult:
         """A provider that can't be asked counts as a restart that did not help."""
         try:
             return await workflow.execute_activity_method(
-                Watching.mend_instance,
+                Watching.restart_instance,
                 mend,
                 task_queue=await self._queue(mend.provider_id),
                 summary=f"restart {mend.instance}: {mend.reason}",
                 **MEND,
             )
         except FailureError as error:
-            # That of a local activity comes as it is.
-            counts = isinstance(error, ActivityError) or workflow.patched(_FAILURES_COUNT)
-            if is_cancelled_exception(error) or not counts:
+            if is_cancelled_exception(error):
                 raise
-            return Mended(outcome="failed", detail=failure_of(error).message)
+            return RestartResult(outcome="failed", detail=failure_of(error).message)
 
     async def _queue(self, provider_id: str) -> str:
         home = await workflow.execute_local_activity_method(
-            Watching.home_of, provider_id, start_to_close_timeout=timedelta(seconds=10)
+            Watching.get_home_node, provider_id, start_to_close_timeout=timedelta(seconds=10)
         )
         return node_queue(home)
 
@@ -306,11 +305,8 @@ class HealthWatch:
         if await self._has_started(request) or self._is_over():
             return
         self._heal = self._heal or request
-        if workflow.patched(_FAILURES_COUNT):
-            # A task of its own, as a new run needn't know of it: else one that never starts would grow this one.
-            self._begin(_PAUSE, partial(workflow.sleep, _BUSY_S))
-        else:
-            await workflow.sleep(_BUSY_S)
+        # A task of its own, as a new run needn't know of it: else one that never starts would grow this one.
+        self._begin(_PAUSE, partial(workflow.sleep, _BUSY_S))
 
     async def _has_started(self, request: ChangeRequest) -> bool:
         try:
@@ -318,7 +314,7 @@ class HealthWatch:
                 Watching.start_change, request, task_queue=QUEUE, summary=f"start a change: {request.cause}", **WATCH
             )
         except FailureError as error:
-            if is_cancelled_exception(error) or not workflow.patched(_FAILURES_COUNT):
+            if is_cancelled_exception(error):
                 raise
             _tell(_CHANGE, error)
             return False
@@ -326,11 +322,8 @@ class HealthWatch:
     async def _guard(self) -> None:
         """A change that was terminated never gives back: then the app is brought to a known state again."""
         while self._holds and not self._is_over():
-            if workflow.patched(_SLEEPS_ON):
-                with suppress(TimeoutError):
-                    await workflow.wait_condition(lambda: not self._holds, timeout=_HOLD_CHECK_S)
-            else:
-                await workflow.sleep(_HOLD_CHECK_S)
+            with suppress(TimeoutError):
+                await workflow.wait_condition(lambda: not self._holds, timeout=_HOLD_CHECK_S)
             for hold in list(self._holds.values()):
                 if not await self._still_runs(hold) and hold.run_id in self._holds:
                     del self._holds[hold.run_id]
@@ -338,7 +331,7 @@ class HealthWatch:
 
     async def _still_runs(self, hold: Hold) -> bool:
         return await workflow.execute_activity_method(
-            Watching.change_is_open, args=[self._app, hold.run_id], task_queue=QUEUE, **WATCH
+            Watching.is_change_running, args=[self._app, hold.run_id], task_queue=QUEUE, **WATCH
         )
 
     def _state(self) -> HealthWatchState:
@@ -362,20 +355,20 @@ class HealthWatch:
             lines += [f"| {r.instance} | {len(r.times)} | {self._mood(r)} |" for r in restarts]
         return "\n".join(lines)
 
-    def _mood(self, restarts: Restarts) -> str:
-        if restarts.given_up:
+    def _mood(self, restarts: RestartHistory) -> str:
+        if restarts.crash_looping:
             return "❌ keeps failing"
         return "⏳ being restarted" if restarts.instance in self._tasks else "✅ restarted"
 
 
-def _replicas(mends: Sequence[Mend]) -> list[list[Mend]]:
+def _replicas(mends: Sequence[RestartInput]) -> list[list[RestartInput]]:
     """Those of each component."""
     components = dict.fromkeys(mend.component for mend in mends)
     return [[mend for mend in mends if mend.component == name] for name in components]
 
 
-def _order(app: str, event: ProviderEvent) -> Mend:
-    return Mend(
+def _order(app: str, event: ProviderEvent) -> RestartInput:
+    return RestartInput(
         app=app,
         component=event.instance.component,
         instance=event.instance.name,

@@ -7,7 +7,7 @@ from activities.node_selection import Placing
 from activities.options import ANALYZE, LOCAL, PREPARE, SOURCE, node_queue
 from activities.planning import Planning
 from activities.sources import Sourcing
-from iarnet.models.activity_io import Prepare
+from iarnet.models.activity_io import PrepareInput
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, Deployment, ImportRequest
 from workflows.runtime.activity_calls import on_node
@@ -22,13 +22,13 @@ class PlanChange:
     @workflow.run
     async def run(self, request: ChangeRequest) -> Plan:
         require_id(f"plan.{request.app}.*")
-        node = await workflow.execute_local_activity_method(Placing.this_node, request.app, **LOCAL)
+        node = await workflow.execute_local_activity_method(Placing.select_node, request.app, **LOCAL)
         found_by(app=request.app, cause=request.cause, node=node)
         commit = await self._bring_code(request, node) if request.revision is None else ""
         plan = await on_node(
             node_queue(node),
             Planning.prepare_change,
-            Prepare(deployment=_nothing(request, node), request=request, commit=commit, dry_run=True),
+            PrepareInput(deployment=_nothing(request, node), request=request, commit=commit, dry_run=True),
             summary="plan and place",
             options=PREPARE,
         )

@@ -5,7 +5,7 @@ from temporalio.exceptions import ApplicationError
 
 from activities.options import FOLLOW, QUEUE, WATCH, watches_queue
 from activities.watches import Watching
-from iarnet.models.activity_io import Attach, Batch, ProviderWatchState
+from iarnet.models.activity_io import FollowInput, ProviderEventBatch, ProviderWatchState
 from workflows.runtime.interceptor import one_input
 from workflows.runtime.search_attributes import found_by
 from workflows.runtime.workflow_id import require_id
@@ -19,7 +19,7 @@ class ProviderWatch:
     def __init__(self, state: ProviderWatchState) -> None:
         self._state = state
         self._newest = state.cursor
-        self._inbox: list[Batch] = []
+        self._inbox: list[ProviderEventBatch] = []
         self._ended = False
         self._moved = False
 
@@ -30,7 +30,7 @@ class ProviderWatch:
         self._describe()
         following = workflow.start_activity_method(
             Watching.follow_provider,
-            Attach(provider_id=state.provider_id, session=workflow.info().run_id, cursor=state.cursor),
+            FollowInput(provider_id=state.provider_id, session=workflow.info().run_id, cursor=state.cursor),
             task_queue=watches_queue(state.home),
             summary=f"follow {state.provider_id}",
             **FOLLOW,
@@ -47,14 +47,14 @@ class ProviderWatch:
             workflow.continue_as_new(self._state)
 
     @workflow.signal
-    def observed(self, batch: Batch) -> None:
+    def provider_events(self, batch: ProviderEventBatch) -> None:
         """The same batch may come twice: the activity that tells them is repeated after a crash."""
         if batch.cursor > self._newest:
             self._newest = batch.cursor
             self._inbox.append(batch)
 
     @workflow.signal
-    def at(self, home: str) -> None:
+    def set_home_node(self, home: str) -> None:
         """The provider is attached, by the node of this name. It may have been followed by another, or removed."""
         self._moved = self._moved or self._ended or home != self._state.home
         self._ended = False
@@ -76,7 +76,7 @@ class ProviderWatch:
         while self._inbox:
             await self._hear(self._inbox.pop(0))
 
-    async def _hear(self, batch: Batch) -> None:
+    async def _hear(self, batch: ProviderEventBatch) -> None:
         apps = {event.instance.app for event in batch.events}
         changed = batch.status is not None and batch.status != self._state.status
         if changed:
@@ -96,11 +96,11 @@ class ProviderWatch:
 
     async def _apps(self) -> list[str]:
         return await workflow.execute_activity_method(
-            Watching.apps_on, self._state.provider_id, task_queue=QUEUE, **WATCH
+            Watching.list_provider_apps, self._state.provider_id, task_queue=QUEUE, **WATCH
         )
 
-    async def _tell(self, app: str, news: Batch) -> None:
+    async def _tell(self, app: str, news: ProviderEventBatch) -> None:
         try:
-            await workflow.get_external_workflow_handle(f"watch.{app}").signal("observed", news)
+            await workflow.get_external_workflow_handle(f"watch.{app}").signal("provider_events", news)
         except ApplicationError as error:
             workflow.logger.debug("nobody watches %s: %s", app, error)

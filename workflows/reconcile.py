@@ -23,15 +23,15 @@ class Reconcile:
     async def run(self, order: Reconciliation) -> ProviderReport:
         require_id(f"reconcile.{order.provider_id}", f"reconcile.{order.provider_id}.*")
         home = await workflow.execute_local_activity_method(
-            Watching.home_of, order.provider_id, start_to_close_timeout=timedelta(seconds=10)
+            Watching.get_home_node, order.provider_id, start_to_close_timeout=timedelta(seconds=10)
         )
         found_by(node=home)
         report = await self._look(order, home)
         before: list[Finding] = []
-        while order.looks > 1 and not order.dry_run and is_unfinished(report.findings):
+        while order.max_passes > 1 and not order.dry_run and is_unfinished(report.findings):
             before += [finding for finding in report.findings if finding.outcome == "done"]
             await workflow.sleep(_PAUSE_S)
-            order = order.model_copy(update={"looks": order.looks - 1})
+            order = order.model_copy(update={"max_passes": order.max_passes - 1})
             report = await self._look(order, home)
         return report.model_copy(update={"findings": (*before, *report.findings)})
 

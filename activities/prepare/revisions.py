@@ -3,10 +3,10 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from iarnet.errors import MissingSetting, NotFound, NothingToRun, WrongPort
-from iarnet.models.activity_io import Prepare
+from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
+from iarnet.models.activity_io import PrepareInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import App, Revision, Settings
+from iarnet.models.app import App, AppOverrides, Revision
 from iarnet.models.component import Build, Component
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import Source
@@ -23,7 +23,7 @@ from iarnet.store.base import Clock, Store
 ImageNamer = Callable[[str, Tree, Build], str]
 """(app, its tree, build) -> a name that changes when what is built does."""
 
-Correct = Callable[[Analysis, Settings], Analysis]
+Correct = Callable[[Analysis, AppOverrides], Analysis]
 """The user's settings over what analysis says."""
 
 
@@ -47,7 +47,7 @@ class Revising:
         self._correct = correct
         self._clock = clock
 
-    async def target(self, prepare: Prepare) -> Target:
+    async def target(self, prepare: PrepareInput) -> Target:
         """The revision to reach, stored unless this is a dry run, with the generated secrets that it names."""
         request = prepare.request
         app = await self._store.apps.get(request.app)
@@ -65,7 +65,7 @@ class Revising:
         _refuse_set(app.name, settings, request.observed)
         try:
             revision = await self._asked(app, prepare, settings, runs)
-        except MissingSetting:
+        except MissingVariable:
             await self._keep(app, settings, prepare)  # nothing is wrong with them: they may be given one by one
             raise
         await self._keep(app, settings, prepare)
@@ -86,7 +86,9 @@ class Revising:
         """The one that runs, or ran last; where none ever came up, the one that was tried last."""
         return await self._old(app, app.revision) if app.revision else await self._latest(app.name)
 
-    async def _asked(self, app: App, prepare: Prepare, settings: Settings, runs: Revision | None) -> Revision:
+    async def _asked(
+        self, app: App, prepare: PrepareInput, settings: AppOverrides, runs: Revision | None
+    ) -> Revision:
         request = prepare.request
         if request.revision is not None:
             return _checked(await self._varied(app, await self._old(app, request.revision), request))
@@ -107,12 +109,12 @@ class Revising:
         """Only what is asked changes: what else was set, or imported, since then waits for a deployment."""
         refuse_all_but_size(old, request)
         settings = _merged(old.settings, request)
-        new = await self._made(app, old.commit, _of(settings, lambda name: name not in old.left_out), old)
-        if not old.left_out:
+        new = await self._made(app, old.commit, _of(settings, lambda name: name not in old.skipped_components), old)
+        if not old.skipped_components:
             return new
-        asked = _of(_merged(Settings(), request), lambda name: name in old.left_out)
+        asked = _of(_merged(AppOverrides(), request), lambda name: name in old.skipped_components)
         varied = self._correct(Analysis(tree=old.tree, components=old.components), asked).components
-        released = {c.name for c in new.components} - old.left_out.keys()
+        released = {c.name for c in new.components} - old.skipped_components.keys()
         whole = partial(new, released, old.model_copy(update={"components": varied}))
         return whole.model_copy(update={"settings": settings})
 
@@ -128,7 +130,7 @@ class Revising:
             await self._ensure_secrets(revision)
         return revision
 
-    async def _keep(self, app: App, settings: Settings, prepare: Prepare) -> None:
+    async def _keep(self, app: App, settings: AppOverrides, prepare: PrepareInput) -> None:
         if settings != app.settings and not prepare.dry_run:
             await self._store.apps.set_settings(app.name, settings)
 
@@ -155,7 +157,7 @@ class Revising:
             raise NotFound(f"{app.name} has no revision {number}.", where=app.name, hint=f"There are: {known}.")
         return revision
 
-    async def _made(self, app: App, commit: str, settings: Settings, before: Revision | None) -> Revision:
+    async def _made(self, app: App, commit: str, settings: AppOverrides, before: Revision | None) -> Revision:
         """Of all components, and without a number of its own yet. `before` says where data lies."""
         source, analysis = await self._analysed(app, commit)
         components = tuple(qualify(app.name, c, analysis.edges) for c in analysis.components)
@@ -181,7 +183,7 @@ class Revising:
             return runs.components
         alive, revisions = await self._store.facts.alive(runs.app), await self._store.facts.revisions(runs.app)
         last = {c.name: c for each in reversed(revisions) if each.number in alive for c in each.components}
-        heirs = (c for c in last.values() if c.name in back and any(volume.of for volume in c.volumes))
+        heirs = (c for c in last.values() if c.name in back and any(volume.owner_component for volume in c.volumes))
         return (*runs.components, *heirs)
 
     async def _analysed(self, app: App, commit: str) -> tuple[Source, Analysis]:
@@ -240,30 +242,30 @@ def _checked(revision: Revision) -> Revision:
     return revision
 
 
-def _of(settings: Settings, counts: Callable[[str], bool]) -> Settings:
+def _of(settings: AppOverrides, counts: Callable[[str], bool]) -> AppOverrides:
     """Those of some components."""
 
     def theirs(given: Mapping[str, str]) -> dict[str, str]:
         return {key: value for key, value in given.items() if counts(key.partition(".")[0])}
 
-    return Settings(**{kind: theirs(given) for kind, given in settings})
+    return AppOverrides(**{kind: theirs(given) for kind, given in settings})
 
 
-def _merged(settings: Settings, request: ChangeRequest) -> Settings:
+def _merged(settings: AppOverrides, request: ChangeRequest) -> AppOverrides:
     """What a user says of what was observed is all that counts from then on."""
     values = _over(settings.values, request.settings, request.secrets)
     secrets = _over(settings.secrets, request.secrets, request.settings)
     observed = {k: v for k, v in settings.observed.items() if k not in request.settings} | request.observed
-    return Settings(values=values, secrets=secrets, observed=observed)
+    return AppOverrides(values=values, secrets=secrets, observed=observed)
 
 
-def as_before(now: Settings, before: Settings, keys: Collection[str]) -> Settings:
+def as_before(now: AppOverrides, before: AppOverrides, keys: Collection[str]) -> AppOverrides:
     """These keys are again what they were, the others stay."""
 
     def again(now: Mapping[str, str], before: Mapping[str, str]) -> dict[str, str]:
         return {k: v for k, v in now.items() if k not in keys} | {k: v for k, v in before.items() if k in keys}
 
-    return Settings(
+    return AppOverrides(
         values=again(now.values, before.values),
         secrets=again(now.secrets, before.secrets),
         observed=again(now.observed, before.observed),
@@ -275,12 +277,12 @@ def _over(old: Mapping[str, str], new: Mapping[str, str], other: Mapping[str, st
     return {k: v for k, v in {**old, **new}.items() if v != "" and (k in new or k not in other)}
 
 
-def _differing(now: Settings, then: Settings) -> tuple[str, ...]:
+def _differing(now: AppOverrides, then: AppOverrides) -> tuple[str, ...]:
     new, old = now.values | now.secrets, then.values | then.secrets
     return tuple(sorted(key for key in {*new, *old} if new.get(key) != old.get(key)))
 
 
-def _refuse_set(app: str, settings: Settings, observed: Mapping[str, str]) -> None:
+def _refuse_set(app: str, settings: AppOverrides, observed: Mapping[str, str]) -> None:
     for key in sorted(settings.values.keys() & observed.keys()):
         raise WrongPort(
             f"{key} is set to {settings.values[key]}, and what has started listens on {observed[key]}.",

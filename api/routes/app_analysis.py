@@ -10,7 +10,7 @@ from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, git_source
 from api.validation.references import check_credential
 from iarnet.analysis.document import document
-from iarnet.errors import Conflict, Missing, NotFound
+from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
@@ -24,7 +24,7 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
     operation_id="importApp",
     summary="Fetch what the repository has now",
     status_code=202,
-    responses=refusals(NotFound, Missing),
+    responses=refusals(NotFound, PrerequisiteMissing),
 )
 async def import_app(
     app: AppName, given: Given, start: Start, response: Response, body: ImportBody = ImportBody()
@@ -47,7 +47,7 @@ async def import_app(
     operation_id="analyzeApp",
     summary="Find the components in what was imported last",
     status_code=202,
-    responses=refusals(NotFound, Conflict, Missing),
+    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
 )
 async def analyze_app(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
     await given.store.apps.get(app)

@@ -14,8 +14,8 @@ from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
     InvalidUrl,
-    Missing,
     NotFound,
+    PrerequisiteMissing,
 )
 from iarnet.models.app import App
 from iarnet.models.base import AppName, Value
@@ -54,7 +54,7 @@ async def list_apps(given: Given) -> Apps:
     operation_id="createApp",
     summary="Create an application from a Git repository and import it",
     status_code=202,
-    responses=refusals(InvalidUrl, NotFound, AlreadyExists, Missing),
+    responses=refusals(InvalidUrl, NotFound, AlreadyExists, PrerequisiteMissing),
 )
 async def create_app(body: AppCreation, given: Given, start: Start, response: Response) -> AppAccepted:
     git = git_source(body.url, body.ref, body.credential, body.subdir)
@@ -74,7 +74,7 @@ async def get_app(app: AppName, given: Given) -> AppView:
     operation_id="deleteApp",
     summary="Delete an application and, with `keep_data=false`, its data",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Missing),
+    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
 async def delete_app(
     app: AppName, given: Given, start: Start, response: Response, keep_data: bool = True

@@ -5,7 +5,7 @@ from pydantic import Field
 
 from api.deps import Given
 from api.errors import refusals
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import Value
 
 router = APIRouter(prefix="/api/v1", tags=["communication"])
@@ -21,10 +21,12 @@ class AuthorityView(Value):
     "/authority",
     operation_id="getAuthority",
     summary="The authority that signs the node's own certificates",
-    responses=refusals(Missing),
+    responses=refusals(PrerequisiteMissing),
 )
 async def get_authority(given: Given) -> AuthorityView:
     """Made at the first use."""
     if given.authority is None:
-        raise Missing("nothing signs certificates on this node", where="authority", hint="start it with `iarnet up`")
+        raise PrerequisiteMissing(
+            "nothing signs certificates on this node", where="authority", hint="start it with `iarnet up`"
+        )
     return AuthorityView(certificate=await given.authority())

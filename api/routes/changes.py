@@ -21,12 +21,12 @@ from iarnet.analysis.corrections import check_values
 from iarnet.errors import (
     ChangeInProgress,
     Conflict,
+    InsufficientCapacity,
     InvalidInput,
-    Missing,
-    MissingSetting,
-    NoRoom,
+    MissingVariable,
     NotFound,
     NothingToRun,
+    PrerequisiteMissing,
 )
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
@@ -37,7 +37,7 @@ from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
-CHANGE = refusals(NotFound, ChangeInProgress, Missing)
+CHANGE = refusals(NotFound, ChangeInProgress, PrerequisiteMissing)
 _OF_THE_WATCH = ("heal", "recover", "migrate")
 _MISTAKES = ("InvalidInput", "InvalidComponent")
 
@@ -46,7 +46,7 @@ _MISTAKES = ("InvalidInput", "InvalidComponent")
     "/plan",
     operation_id="planApp",
     summary="What a deployment would change, without changing anything",
-    responses=refusals(NotFound, NothingToRun, MissingSetting, NoRoom, Missing),
+    responses=refusals(NotFound, NothingToRun, MissingVariable, InsufficientCapacity, PrerequisiteMissing),
 )
 async def plan(app: AppName, given: Given, start: Start, watch: Watch, body: ChangeBody = ChangeBody()) -> Plan:
     await given.store.apps.get(app)
@@ -79,7 +79,7 @@ async def stop(app: AppName, given: Given, start: Start, response: Response) -> 
     operation_id="startApp",
     summary="Run again what ran last",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, Missing),
+    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
 async def start_again(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
     await _deployed(given.store, app)
@@ -92,7 +92,7 @@ async def start_again(app: AppName, given: Given, start: Start, response: Respon
     operation_id="retryApp",
     summary="Try the last change again: what is healthy stays, the rest is done",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, Missing),
+    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
 async def retry(
     app: AppName, given: Given, start: Start, response: Response, body: RetryBody = RetryBody()
@@ -131,7 +131,7 @@ async def fork(app: AppName, given: Given, start: Start, response: Response, bod
     operation_id="rollbackApp",
     summary="Go back to an earlier revision",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, Missing),
+    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
 async def rollback(
     app: AppName, given: Given, start: Start, response: Response, body: RollbackBody = RollbackBody()
@@ -150,7 +150,7 @@ async def rollback(
     operation_id="scaleApp",
     summary="Set how many replicas components have",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, Missing),
+    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
 async def scale(app: AppName, given: Given, start: Start, response: Response, body: ScaleBody) -> Accepted:
     revision = await _deployed(given.store, app)
@@ -167,7 +167,7 @@ async def scale(app: AppName, given: Given, start: Start, response: Response, bo
     operation_id="restartApp",
     summary="Restart instances in place",
     status_code=202,
-    responses=refusals(NotFound, Conflict, Missing),
+    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
 )
 async def restart(
     app: AppName, given: Given, start: Start, response: Response, body: RestartBody = RestartBody()
@@ -186,7 +186,7 @@ async def restart(
     operation_id="cancelChange",
     summary="Cancel the change that runs; what it did is undone",
     status_code=202,
-    responses=refusals(NotFound, Conflict, Missing),
+    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
 )
 async def cancel(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
     await given.store.apps.get(app)

@@ -27,8 +27,8 @@ from iarnet.errors import (
     IarnetError,
     InvalidComponent,
     InvalidInput,
-    Missing,
     NotFound,
+    PrerequisiteMissing,
 )
 from iarnet.gateway.base import Gateway
 from iarnet.models.base import AppName, Value
@@ -37,7 +37,7 @@ from iarnet.store.base import Store, Traffic
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 
-WRITE = (NotFound, Conflict, GatewayRefused, GatewayUnavailable, Missing)
+WRITE = (NotFound, Conflict, GatewayRefused, GatewayUnavailable, PrerequisiteMissing)
 Write = Callable[[], Awaitable[None]]
 _WITHIN_S = 3.0
 _BACK_WITHIN_S = 0.5
@@ -213,7 +213,7 @@ async def take_effect(given: Services, app: str, write: Write, undo: Write, *, r
 def gateway_of(given: Services) -> Gateway:
     if given.gateway is None:
         hint = "set gateway.enabled to true, and start the node again"
-        raise Missing("no gateway runs on this node", where="gateway", hint=hint)
+        raise PrerequisiteMissing("no gateway runs on this node", where="gateway", hint=hint)
     return given.gateway
 
 

@@ -91,7 +91,7 @@ async def _put(
     given: Services, body: DomainBody, host: str, before: Domain | None, known: Certificate | None
 ) -> DomainView:
     """All or nothing, as `take_effect` has it."""
-    has_given = known is not None and before is not None and before.certificate == "given"
+    has_given = known is not None and before is not None and before.certificate == "uploaded"
     check_certificate(body, host, has_given=has_given)
     await check_redirect(given.store.domains, host, body.redirect_to)
     components = await components_of(given.store, body.app)

@@ -10,7 +10,7 @@ from api.errors import refusals
 from api.runs.starter import Starter
 from api.runs.status import Runs
 from api.schemas.requests import PlainText, ReconcileBody
-from iarnet.errors import Missing, NotFound, ProviderError
+from iarnet.errors import NotFound, PrerequisiteMissing, ProviderError
 from iarnet.models.base import Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.reconciliation import ProviderReport, Reconciliation
@@ -29,7 +29,7 @@ class ReconciliationView(Value):
     "",
     operation_id="planReconciliation",
     summary="What on the providers is not as it should be, and what would be done about it",
-    responses=refusals(NotFound, Missing),
+    responses=refusals(NotFound, PrerequisiteMissing),
 )
 async def plan(
     given: Given, start: Start, watch: Watch, provider: PlainText = "", remove_volumes: bool = False
@@ -43,7 +43,7 @@ async def plan(
     "",
     operation_id="reconcile",
     summary="Put right what on the providers is not as it should be",
-    responses=refusals(NotFound, Missing),
+    responses=refusals(NotFound, PrerequisiteMissing),
 )
 async def reconcile(
     given: Given, start: Start, watch: Watch, body: ReconcileBody = ReconcileBody()

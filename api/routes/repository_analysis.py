@@ -16,9 +16,9 @@ from iarnet.errors import (
     AccessDenied,
     InvalidComponent,
     InvalidUrl,
-    Missing,
     NotFound,
     NothingToRun,
+    PrerequisiteMissing,
     RefNotFound,
     RepositoryNotFound,
     SourceError,
@@ -46,7 +46,7 @@ class AnalysisBody(Value):
     summary="Find the components of a repository, without importing it",
     response_model=AnalysisDocument,
     responses=refusals(
-        *(InvalidUrl, InvalidComponent, NothingToRun, NotFound, Missing),
+        *(InvalidUrl, InvalidComponent, NothingToRun, NotFound, PrerequisiteMissing),
         *(RepositoryNotFound, RefNotFound, AccessDenied, SourceTooLarge, SourceError),
     ),
 )
@@ -59,4 +59,4 @@ async def analyze(body: AnalysisBody, given: Given) -> JSONResponse:
             return JSONResponse(document(await given.analyze(git)))
     except TimeoutError:
         hint = f"import it, which takes as long as it takes: iarnet import {body.url}"
-        raise Missing("the analysis is not done yet", where=body.url, hint=hint) from None
+        raise PrerequisiteMissing("the analysis is not done yet", where=body.url, hint=hint) from None

@@ -10,7 +10,7 @@ from api.deps import Watch
 from api.errors import refusals
 from api.runs.status import RunEnd
 from api.streaming.sse import Message, stream, streaming
-from iarnet.errors import Missing, NotFound
+from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.workflow_io import Progress
 
 router = APIRouter(prefix="/api/v1/runs/{workflow_id}/{run_id}", tags=["runs"])
@@ -20,7 +20,10 @@ RunId = Annotated[str, Path(pattern=r"^[A-Za-z0-9-]{1,64}$")]
 
 
 @router.get(
-    "", operation_id="getRun", summary="What a run does now, or how it ended", responses=refusals(NotFound, Missing)
+    "",
+    operation_id="getRun",
+    summary="What a run does now, or how it ended",
+    responses=refusals(NotFound, PrerequisiteMissing),
 )
 async def progress(workflow_id: WorkflowId, run_id: RunId, watch: Watch) -> Progress:
     return await watch.progress(workflow_id, run_id)
@@ -31,7 +34,7 @@ async def progress(workflow_id: WorkflowId, run_id: RunId, watch: Watch) -> Prog
     operation_id="followRun",
     summary="Each change of a run's progress, until `done`",
     response_class=StreamingResponse,
-    responses=refusals(NotFound, Missing) | streaming("progress", "done"),
+    responses=refusals(NotFound, PrerequisiteMissing) | streaming("progress", "done"),
 )
 async def events(workflow_id: WorkflowId, run_id: RunId, watch: Watch) -> StreamingResponse:
     """`progress` carries a Progress; `done` carries `{progress, result}` and is the last."""

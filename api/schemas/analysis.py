@@ -12,11 +12,11 @@ from iarnet.models.analysis import Evidence, Warning
 from iarnet.models.base import Value
 from iarnet.models.component import (
     Build,
+    CircuitBreakerLimits,
     ComponentKind,
-    Ejection,
     EnvVar,
     HealthCheck,
-    Limits,
+    OutlierDetection,
     Port,
     Volume,
 )
@@ -76,8 +76,8 @@ class FoundComponent(Value):
     ports: tuple[Port, ...]
     env: tuple[EnvVar, ...]
     health: HealthCheck | None = None
-    limits: Limits | None = None
-    ejection: Ejection | None = None
+    limits: CircuitBreakerLimits | None = None
+    ejection: OutlierDetection | None = None
     volumes: tuple[Volume, ...]
     replicas: int = 1
     user: str | None = None

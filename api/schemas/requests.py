@@ -237,10 +237,10 @@ class DomainBody(Value):
     app: AppName = Field(examples=["shop"])
     component: ComponentName = Field(examples=["web"])
     port: PortOrFirst = 0
-    certificate: CertificateKind = "own"
+    certificate: CertificateKind = "internal"
     chain: Pem | None = None
     key: Pem | None = Field(default=None, repr=False)
-    plain: Flag = False
+    allow_http: Flag = False
     redirect_to: Name | None = None
 
 

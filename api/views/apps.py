@@ -169,7 +169,7 @@ def _awaited(known: Known) -> list[Component]:
     """Those that were left out of a deployment, and never ran."""
     if not (known.revision and known.analysis):
         return []
-    return [c for c in known.analysis.components if known.revision.left_out.get(c.name) == ""]
+    return [c for c in known.analysis.components if known.revision.skipped_components.get(c.name) == ""]
 
 
 def _status(app: App, components: Iterable[ComponentView]) -> AppStatus:

@@ -27,7 +27,7 @@ class DomainView(Value):
     port: int
     url: str = Field(examples=["https://shop.localhost"])
     certificate: CertificateKind
-    plain: bool
+    allow_http: bool
     redirect_to: str | None
     state: Literal["ready", "waiting", "failed"]
     problem: str = ""
@@ -85,7 +85,7 @@ class Views:
             return ""
         if domain.problem:
             return domain.problem
-        if domain.certificate == "given" and certificate.not_after - self._now < _SOON:
+        if domain.certificate == "uploaded" and certificate.not_after - self._now < _SOON:
             return f"its certificate ends at {certificate.not_after:%Y-%m-%d %H:%M} UTC: give a new one"
         return ""
 
@@ -104,10 +104,10 @@ def check_certificate(body: DomainBody, host: str, *, has_given: bool) -> None:
     if any(pair) and not all(pair):
         missing = "key" if pair[0] else "chain"
         raise InvalidInput("a certificate and its key go together", where=missing, hint=f"give the {missing}, too")
-    if body.certificate == "given" and not (all(pair) or has_given):
+    if body.certificate == "uploaded" and not (all(pair) or has_given):
         hint = "give `chain` and `key`, or another `certificate`: own, acme, none"
         raise InvalidInput("there is no given certificate", where="chain", hint=hint)
-    if all(pair) and body.certificate != "given":
+    if all(pair) and body.certificate != "uploaded":
         hint = "`certificate` must be `given` then"
         raise InvalidInput(f"{body.certificate!r} takes no chain and key", where="certificate", hint=hint)
     if body.certificate == "acme" and host.startswith("*."):

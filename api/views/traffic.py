@@ -7,7 +7,7 @@ from typing import Literal
 from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Value
-from iarnet.models.component import Ejection, Limits
+from iarnet.models.component import CircuitBreakerLimits, OutlierDetection
 from iarnet.models.traffic import (
     Backend,
     Breaker,
@@ -78,8 +78,8 @@ class RouteView(Value):
     inside: str = Field(default="", examples=["api:8080"])
     listens: str = Field(default="", examples=["10.210.8.1:8080"])
     published: str = Field(default="", examples=["localhost:20000"])
-    limits: Limits | None = None
-    ejection: Ejection | None = None
+    limits: CircuitBreakerLimits | None = None
+    ejection: OutlierDetection | None = None
     full: tuple[str, ...] = Field(default=(), examples=[["requests"]])
     refused_total: int | None = None
     notes: tuple[str, ...] = ()

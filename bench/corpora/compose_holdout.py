@@ -107,7 +107,7 @@ def _key(component: Component) -> str | None:
     if component.image:
         service = services.by_image(component.image)
         return service.key if service else None
-    started = re.match(r"FROM (\S+)\n", (component.build and component.build.recipe) or "")
+    started = re.match(r"FROM (\S+)\n", (component.build and component.build.dockerfile_inline) or "")
     service = services.by_image(started[1]) if started else None
     baked = _baked(component)
     if service or (baked and started and "nginx" not in started[1]):
@@ -117,7 +117,7 @@ def _key(component: Component) -> str | None:
 
 def _baked(component: Component) -> str | None:
     """The folder of the files that are added to an image: where a program of that kind would be found."""
-    found = re.match(r'FROM \S+\nCOPY \["([^"]+)"', (component.build and component.build.recipe) or "")
+    found = re.match(r'FROM \S+\nCOPY \["([^"]+)"', (component.build and component.build.dockerfile_inline) or "")
     return posixpath.dirname(found[1]) or "." if found else None
 
 

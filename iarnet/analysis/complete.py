@@ -59,7 +59,9 @@ def _share_volumes(findings: Findings) -> None:
             continue
         keeper = keepers.setdefault(build.model_dump_json(), draft)
         if keeper is not draft and volumes == keeper.facts["volumes"]:
-            draft.facts["volumes"] = tuple(volume.model_copy(update={"of": keeper.name}) for volume in volumes)
+            draft.facts["volumes"] = tuple(
+                volume.model_copy(update={"owner_component": keeper.name}) for volume in volumes
+            )
             findings.edges.append(Edge(from_=draft.name, to=keeper.name, type="volume", condition="started"))
 
 
@@ -117,7 +119,7 @@ def _bake(draft: Draft) -> None:
     """Files of the repository that compose would mount become a layer on top of the image."""
     copies = [f"COPY {_quoted(source, target)}" for source, target in draft.facts.pop("baked")]
     recipe = "\n".join([f"FROM {draft.facts.pop('image')}", *copies, ""])
-    draft.facts["build"] = Build(context=".", recipe=recipe)
+    draft.facts["build"] = Build(context=".", dockerfile_inline=recipe)
 
 
 def _quoted(source: str, target: str) -> str:
@@ -180,7 +182,7 @@ def _from_code(
             hint="add a Dockerfile there, or an image to the component",
         )
     if added := draft.facts.pop("baked", ()):
-        draft.facts["build"] = draft.facts["build"].model_copy(update={"added": added})
+        draft.facts["build"] = draft.facts["build"].model_copy(update={"overlay": added})
     _command(draft)
     if build and build.dockerfile:
         _set_by_image(draft, base_image(files, build.dockerfile, build.target)[1])
@@ -211,7 +213,7 @@ def _compile_first(files: Files, draft: Draft, build: Build, profile: Profile | 
     if recipe:
         draft.write(recipe)
     elif profile and profile.recipe:
-        draft.facts["build"] = Build(context=profile.context, recipe=profile.recipe)
+        draft.facts["build"] = Build(context=profile.context, dockerfile_inline=profile.recipe)
 
 
 def _place(draft: Draft) -> str | None:
@@ -279,7 +281,7 @@ def _own_dockerfile(files: Files, draft: Draft, dockerfile_of: dict[str, str]) -
             draft.root = code_root(files, draft.root or ".", build.dockerfile)
             draft.warnings.append(warning)
         return
-    if build and build.recipe:
+    if build and build.dockerfile_inline:
         return
     if build:
         draft.facts.pop("build")
@@ -326,7 +328,7 @@ def _from_profile(findings: Findings, draft: Draft, profile: Profile) -> None:
         if clue.field not in draft.facts or clue.field == "env":
             draft.witness(clue, profile.language)
     if "build" not in draft.facts and profile.recipe:
-        draft.facts["build"] = Build(context=profile.context, recipe=profile.recipe)
+        draft.facts["build"] = Build(context=profile.context, dockerfile_inline=profile.recipe)
     draft.warnings += [w for w in profile.warnings if w not in draft.warnings]
     if not dockerfile and not findings.whole and profile.workers and "start_command" in draft.facts:
         _workers(findings, draft, profile)

@@ -11,17 +11,25 @@ from iarnet.analysis.declarations.quantities import cpu_millis, memory_bytes, pr
 from iarnet.analysis.names import did_you_mean
 from iarnet.errors import InvalidComponent, InvalidInput
 from iarnet.models.analysis import Analysis, Evidence
-from iarnet.models.app import Settings
-from iarnet.models.component import Component, ComponentKind, Ejection, EnvVar, HealthCheck, Limits, Port
+from iarnet.models.app import AppOverrides
+from iarnet.models.component import (
+    CircuitBreakerLimits,
+    Component,
+    ComponentKind,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+)
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
-LIMIT_FIELDS = tuple(Limits.model_fields)
+LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
 _ANOTHER = "give it another value; an empty one takes the setting back"
 _GROUPS = {"health": HEALTH_FIELDS, "limits": LIMIT_FIELDS, "ejection": EJECTION_FIELDS}
 
 
-def apply_corrections(analysis: Analysis, settings: Settings) -> Analysis:
+def apply_corrections(analysis: Analysis, settings: AppOverrides) -> Analysis:
     """The analysis with the settings in it, each recorded as evidence of detector `user`, or `start`.
 
     Raises `InvalidInput` for an unknown component or field and for a value of the wrong form.
@@ -61,7 +69,7 @@ def check_values(values: Mapping[str, str]) -> None:
     """
     names = {key.partition(".")[0] for key, value in values.items() if value}
     any_ones = tuple(Component(name=name, kind="web", image="any", ports=(Port(port=80),)) for name in names)
-    settings = Settings(values={key: value for key, value in values.items() if value})
+    settings = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_corrections(Analysis(tree="", components=any_ones), settings)
 
 
@@ -194,15 +202,15 @@ def _health(component: Component, field: str, value: str) -> HealthCheck:
     return HealthCheck.model_validate(facts)
 
 
-def _limits(component: Component, field: str, value: str) -> Limits:
-    facts = (component.limits or Limits()).model_dump()
-    return Limits.model_validate(facts | {field: None if value == "none" else _integer(value)})
+def _limits(component: Component, field: str, value: str) -> CircuitBreakerLimits:
+    facts = (component.limits or CircuitBreakerLimits()).model_dump()
+    return CircuitBreakerLimits.model_validate(facts | {field: None if value == "none" else _integer(value)})
 
 
-def _ejection(component: Component, field: str, value: str) -> Ejection:
-    facts = (component.ejection or Ejection()).model_dump()
+def _ejection(component: Component, field: str, value: str) -> OutlierDetection:
+    facts = (component.ejection or OutlierDetection()).model_dump()
     changed = {"for_s": seconds(value, field)} if field == "for" else {field: _integer(value)}
-    return Ejection.model_validate(facts | changed)
+    return OutlierDetection.model_validate(facts | changed)
 
 
 def _integer(value: str) -> int:

@@ -110,7 +110,7 @@ _MIGRATING = ("django", "laravel", "rails")
 
 def _started(draft: Draft) -> list[str]:
     build = draft.build
-    said = (build and (build.recipe or "").rpartition("CMD ")[2], *(draft.facts.get("command") or ()))
+    said = (build and (build.dockerfile_inline or "").rpartition("CMD ")[2], *(draft.facts.get("command") or ()))
     return [text for text in said if text]
 
 

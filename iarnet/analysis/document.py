@@ -48,8 +48,8 @@ def _unasked(component: Component) -> dict[str, Any]:
     seldom: dict[str, Any] = {name: True for name in ("aliases", "files") if not getattr(component, name)}
     if component.container == Container():
         seldom["container"] = True
-    if component.build and not component.build.added:
-        seldom["build"] = {"added"}
+    if component.build and not component.build.overlay:
+        seldom["build"] = {"overlay"}
     return seldom
 
 

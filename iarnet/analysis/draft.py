@@ -89,7 +89,7 @@ class Draft:
     def write(self, recipe: str) -> None:
         """Have its image made by this text instead of what makes it so far."""
         if self.build:
-            self.facts["build"] = self.build.model_copy(update={"dockerfile": None, "recipe": recipe})
+            self.facts["build"] = self.build.model_copy(update={"dockerfile": None, "dockerfile_inline": recipe})
 
     def prepare(self, step: str) -> None:
         """Add a step to the image that is generated, which root still does."""
@@ -103,7 +103,7 @@ class Draft:
     @property
     def recipe(self) -> str:
         """The text of an image that is generated, else empty."""
-        return (self.build and self.build.recipe) or ""
+        return (self.build and self.build.dockerfile_inline) or ""
 
     @property
     def user(self) -> str:

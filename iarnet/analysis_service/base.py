@@ -31,7 +31,7 @@ def edition() -> str:
 
 def is_current(analysis: Analysis) -> bool:
     """Whether this version of the program has made it. What an older one did not understand, this one may."""
-    return analysis.edition == edition()
+    return analysis.analyzer_digest == edition()
 
 
 def is_final(analysis: Analysis) -> bool:

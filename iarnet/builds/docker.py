@@ -82,7 +82,7 @@ class DockerBuilder:
             found = await self._inspect(request.image)
             if found and _is_of(found, request):
                 return BuildResult(image=request.image, digest=found["Id"], cached=True, duration_s=0)
-            if request.build.added:
+            if request.build.overlay:
                 request = await self._upon(request, on_line)
             output = Output(on_line, redact=self._redact)
             await self._build_in_time(request, output)
@@ -110,7 +110,7 @@ class DockerBuilder:
     async def _upon(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildRequest:
         """What is left to do once the image without what is added to it is there."""
         tree = await self._sources.tree(request.app, request.tree)
-        plain = request.build.model_copy(update={"added": ()})
+        plain = request.build.model_copy(update={"overlay": ()})
         folder = await asyncio.to_thread(tree.subtree, request.subdir) if request.subdir else tree
         below = await asyncio.to_thread(self.name_image, request.app, folder, plain)
         await self.build(request.model_copy(update={"build": plain, "image": below}), on_line)
@@ -166,8 +166,10 @@ class DockerBuilder:
 
     async def _recipe(self, request: BuildRequest) -> tuple[Recipe, list[str]]:
         build = request.build
-        if build.added:
-            return Recipe(build.recipe or "", frozenset(), ()), all_but(source for source, _ in build.added)
+        if build.overlay:
+            return Recipe(build.dockerfile_inline or "", frozenset(), ()), all_but(
+                source for source, _ in build.overlay
+            )
         tree = await self._sources.tree(request.app, request.tree)
         text, ignore = await asyncio.to_thread(_read, tree, request)
         preamble = Preamble(_CA_FILE, _CA_TARGET, _CA_SETTINGS) if self._ca_bundle else None
@@ -198,7 +200,7 @@ def _read(tree: Tree, request: BuildRequest) -> tuple[str, list[str]]:
     root = tree.subtree(request.subdir) if request.subdir else tree
     build = request.build
     path = build.dockerfile or posixpath.join(build.context, "Dockerfile")
-    text = build.recipe if build.recipe is not None else _text(root, path)
+    text = build.dockerfile_inline if build.dockerfile_inline is not None else _text(root, path)
     if text is None:
         raise BuildFailed(
             f"The repository has no file {path!r}.",
@@ -206,10 +208,10 @@ def _read(tree: Tree, request: BuildRequest) -> tuple[str, list[str]]:
             hint="Check the path of the Dockerfile; it counts from the application's folder.",
             component=request.component,
         )
-    beside = _text(root, f"{path}.dockerignore") if build.recipe is None else None
+    beside = _text(root, f"{path}.dockerignore") if build.dockerfile_inline is None else None
     ignore = beside if beside is not None else _text(root, posixpath.join(build.context, ".dockerignore"))
     patterns = ignored_patterns(ignore or "")
-    return text, patterns + (exceptions(text) if patterns and build.recipe is not None else [])
+    return text, patterns + (exceptions(text) if patterns and build.dockerfile_inline is not None else [])
 
 
 def _text(tree: Tree, path: str) -> str | None:

@@ -1,14 +1,12 @@
 """What an image is called: its content decides, so that what hasn't changed is not built again. Pure."""
 
 import hashlib
-import json
 import posixpath
 from collections.abc import Mapping
 
 from iarnet.models.component import Build
+from iarnet.models.hashing import compute_hash
 from iarnet.sources.base import Tree
-
-_VERSION = 1
 
 
 def content_hash(tree: Tree, build: Build) -> str:
@@ -18,7 +16,7 @@ def content_hash(tree: Tree, build: Build) -> str:
     """
     folder = tree.subtree(build.context) if posixpath.normpath(build.context) != "." else tree
     recipe = tree.read(build.dockerfile) or b"" if build.dockerfile else b""
-    added = b"".join(_added(tree, source) for source, _ in build.added)
+    added = b"".join(_added(tree, source) for source, _ in build.overlay)
     return hashlib.sha256(folder.hash.encode() + b"\0" + recipe + added).hexdigest()
 
 
@@ -42,13 +40,4 @@ def image_name(
 
     `args` and `base_images` are those of the builder.
     """
-    parts = (
-        _VERSION,
-        app,
-        content,
-        build.model_dump(mode="json"),
-        dict(args or {}),
-        dict(base_images or {}),
-    )
-    digest = hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
-    return f"iarnet/{app}:{digest[:16]}"
+    return f"iarnet/{app}:{compute_hash(app, content, build, dict(args or {}), dict(base_images or {}))}"

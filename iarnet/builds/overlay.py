@@ -9,8 +9,8 @@ from iarnet.models.component import Build
 
 def layer(below: str, build: Build) -> Build:
     """What is built on the image `below`: nothing but what is added to it."""
-    copies = [f"COPY {json.dumps([_source(source), target])}" for source, target in build.added]
-    return Build(context=".", recipe="\n".join([f"FROM {below}", *copies, ""]), added=build.added)
+    copies = [f"COPY {json.dumps([_source(source), target])}" for source, target in build.overlay]
+    return Build(context=".", dockerfile_inline="\n".join([f"FROM {below}", *copies, ""]), overlay=build.overlay)
 
 
 def all_but(kept: Iterable[str]) -> list[str]:

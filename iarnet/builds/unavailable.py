@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator, Callable
 
 from iarnet.builds.image_tags import content_hash, image_name
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.models.component import Build
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.sources.base import Tree
@@ -13,8 +13,8 @@ class AbsentBuilder:
     """Refuses to build; what only needs images that can be pulled is deployed all the same."""
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
-        """Raises `Missing`."""
-        raise Missing(
+        """Raises `PrerequisiteMissing`."""
+        raise PrerequisiteMissing(
             f"{request.component} has to be built, and this node has no Docker engine to build with.",
             where=request.component,
             hint="Start Docker here, or set docker.host; `iarnet doctor` says more.",
@@ -31,6 +31,8 @@ class AbsentBuilder:
         return False
 
     async def export(self, image: str) -> AsyncIterator[bytes]:
-        """Raises `Missing`: there is nothing to export."""
-        raise Missing(f"This node has no image {image}.", where=image, hint="Start Docker here, or set docker.host.")
+        """Raises `PrerequisiteMissing`: there is nothing to export."""
+        raise PrerequisiteMissing(
+            f"This node has no image {image}.", where=image, hint="Start Docker here, or set docker.host."
+        )
         yield b""

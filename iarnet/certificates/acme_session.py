@@ -126,7 +126,7 @@ class AcmeSession:
     def _refusal(self, code: str, message: str) -> AuthorityError:
         if code == "rateLimited":
             limited = RateLimited(message)
-            limited.again_in_s = self._pause_s
+            limited.retry_after_s = self._pause_s
             return limited
         if code in ("serverInternal", "badNonce"):
             return AuthorityUnavailable(message)

@@ -51,7 +51,7 @@ class OwnAuthority:
         if not any(f".{host}".endswith(f".{name}") for name in self._names):
             raise AuthorityRefused(
                 f"The node's own authority signs for {', '.join(self._names)} and names below them, not for {host}.",
-                where="gateway.own_names",
+                where="gateway.internal_ca_names",
                 hint="Add it there and trust the authority anew; or give a certificate, or have one with `--acme`.",
             )
         signer, authority = _authority_in(await self._opened())

@@ -10,7 +10,7 @@ _FIRST_MATCH: tuple[tuple[type[errors.IarnetError], int], ...] = (
     (errors.NotFound, NOT_FOUND),
     (errors.RepositoryNotFound, NOT_FOUND),
     (errors.RefNotFound, NOT_FOUND),
-    (errors.Refused, REFUSED),
+    (errors.BadRequest, REFUSED),
     (errors.Unauthorized, REFUSED),
     (errors.Forbidden, REFUSED),
     (errors.AccessDenied, REFUSED),

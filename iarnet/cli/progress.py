@@ -43,7 +43,7 @@ def follow(session: Session, run: dict[str, Any]) -> Ended:
     if error := _error_of(ended):
         if session.show.json:
             session.show.document(ended.document())
-        for left in ended.progress.get("not_undone", ()):
+        for left in ended.progress.get("rollback_leftovers", ()):
             session.show.note(f"not undone: {left}", style="yellow")
         raise error
     return ended

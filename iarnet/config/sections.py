@@ -256,7 +256,7 @@ class GatewaySettings(Value):
         le=1,
         description="share of the requests that is logged, 0 to 1; what fails is logged in any case",
     )
-    own_names: tuple[str, ...] = Field(
+    internal_ca_names: tuple[str, ...] = Field(
         default=("localhost", "home.arpa", "internal", "test"),
         min_length=1,
         description="names for which the node's own authority may sign, each with all below it",

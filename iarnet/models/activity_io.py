@@ -12,7 +12,7 @@ from iarnet.models.workflow_io import ChangeRequest, Deployment, DeploymentStatu
 ChangeKind = Literal["deploy", "stop", "delete"]
 
 
-class Prepare(Value):
+class PrepareInput(Value):
     """Plan a change, place it and, unless `dry_run`, reserve what it needs.
 
     `commit` is what was analysed for it: another import may end meanwhile. Without one, the newest.
@@ -26,10 +26,10 @@ class Prepare(Value):
     commit: str = ""
     dry_run: bool = False
     compensation: bool = False
-    undoes: int = 0
+    reverted_revision: int = 0
 
 
-class Effect(Value):
+class OperationInput(Value):
     """One operation of a deployment, under its epoch."""
 
     app: AppName
@@ -38,16 +38,16 @@ class Effect(Value):
     operation: Operation
 
 
-class EffectBatch(Value):
-    """Effects of one node, in one activity. `signal` is what its run hears `BatchNews` by; `undoing`: one failure
+class OperationBatch(Value):
+    """Effects of one node, in one activity. `signal` is what its run hears `BatchProgress` by; `undoing`: one failure
     keeps nothing from the rest but what stands behind it."""
 
-    effects: tuple[Effect, ...]
+    operations: tuple[OperationInput, ...]
     signal: str
-    undoing: bool = False
+    rolling_back: bool = False
 
 
-StepState = Literal["begun", "done", "failed"]
+StepState = Literal["started", "done", "failed"]
 
 
 class Step(Value):
@@ -58,14 +58,14 @@ class Step(Value):
     failure: Failure | None = None
 
 
-class BatchNews(Value):
+class BatchProgress(Value):
     """In the order in which it happened. A step may be told twice."""
 
     steps: tuple[Step, ...] = ()
 
 
-class Outcome(Value):
-    """The end of a change, to be recorded. `taken_back`: the settings that are to be as they were."""
+class FinishInput(Value):
+    """The end of a change, to be recorded. `reverted_overrides`: the settings that are to be as they were."""
 
     deployment: Deployment
     kind: ChangeKind
@@ -73,7 +73,7 @@ class Outcome(Value):
     progress: Progress
     failure: Failure | None = None
     notes: tuple[str, ...] = ()
-    taken_back: tuple[str, ...] = ()
+    reverted_overrides: tuple[str, ...] = ()
     duration_s: float = 0.0
 
 
@@ -85,7 +85,7 @@ class Hold(Value):
     release: bool = False
 
 
-class Batch(Value):
+class ProviderEventBatch(Value):
     """Numbered changes on one provider, as its watcher saw them."""
 
     provider_id: str
@@ -94,7 +94,7 @@ class Batch(Value):
     status: Literal["active", "unreachable"] | None = None
 
 
-class Attach(Value):
+class FollowInput(Value):
     """Follow a provider from `cursor` on; a newer `session` ends an older one."""
 
     provider_id: str
@@ -111,12 +111,12 @@ class ProviderWatchState(Value):
     status: Literal["active", "unreachable"] = "active"
 
 
-class Restarts(Value):
+class RestartHistory(Value):
     """The budget of one instance: when it was restarted, in seconds since the epoch, oldest first."""
 
     instance: str
     times: tuple[float, ...] = ()
-    given_up: bool = False
+    crash_looping: bool = False
 
 
 class HealthWatchState(Value):
@@ -124,26 +124,26 @@ class HealthWatchState(Value):
 
     app: AppName
     holds: tuple[Hold, ...] = ()
-    restarts: tuple[Restarts, ...] = ()
+    restarts: tuple[RestartHistory, ...] = ()
     pending: tuple[ProviderEvent, ...] = ()
     lost: tuple[str, ...] = ()
     heal: ChangeRequest | None = None
 
 
-MendReason = Literal["died", "unhealthy", "asked"]
+RestartReason = Literal["died", "unhealthy", "requested"]
 
 
-class Mend(Value):
+class RestartInput(Value):
     """Restart one instance in place, because it ended, does not answer, or somebody wants it."""
 
     app: AppName
     component: str
     instance: str
     provider_id: str
-    reason: MendReason
+    reason: RestartReason
 
 
-class Mended(Value):
+class RestartResult(Value):
     """`ignored`: it is well or nobody wants it; `gone`: there is nothing to restart; `failed`: it did not come up."""
 
     outcome: Literal["restarted", "ignored", "gone", "failed"]
@@ -154,16 +154,16 @@ class CertificateWatchState(Value):
     """What `CertificateWatch` carries over continue-as-new.
 
     `kind` is how it got the certificate, "" before the first. Since then there were `failures`, and nobody is asked
-    before `again_at`.
+    before `retry_at`.
     """
 
     host: HostName
     kind: CertificateKind | Literal[""] = ""
     failures: int = 0
-    again_at: Time | None = None
+    retry_at: Time | None = None
 
 
-class Upkeep(Value):
+class CertificateStatus(Value):
     """A domain and its certificate, if it has one. `kind` is "" when the domain is gone."""
 
     app: str = ""
@@ -172,19 +172,20 @@ class Upkeep(Value):
     expires_at: Time | None = None
 
 
-class Issue(Value):
+class IssueInput(Value):
     """Get a certificate for a host in this way."""
 
     host: HostName
     kind: CertificateKind
 
 
-class Issued(Value):
-    """`renew_at` None: there is none, because of `problem`. For `again_in_s` an authority wants to be left alone."""
+class IssueResult(Value):
+    """`renew_at` None: there is none, because of `problem`. For `retry_after_s` an authority wants
+    to be left alone."""
 
     renew_at: Time | None = None
     problem: str = ""
-    again_in_s: float = 0.0
+    retry_after_s: float = 0.0
 
 
 class DomainProblem(Value):

@@ -48,4 +48,4 @@ class Analysis(Value):
     evidence: tuple[Evidence, ...] = ()
     warnings: tuple[Warning, ...] = ()
     version: int = 1
-    edition: str = ""
+    analyzer_digest: str = ""

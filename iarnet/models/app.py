@@ -12,7 +12,7 @@ from iarnet.models.source import GitSource
 AppStatus = Literal["idle", "deploying", "running", "degraded", "stopping", "stopped", "failed", "deleting"]
 
 
-class Settings(Value):
+class AppOverrides(Value):
     """What a user changes about an app without a commit. Keys are `component.field` (`web.replicas`) or
     `component.env.NAME`; each wins over analysis.
 
@@ -32,7 +32,7 @@ class App(Value):
     title: str = ""
     git: GitSource
     status: AppStatus = "idle"
-    settings: Settings = Settings()
+    settings: AppOverrides = AppOverrides()
     commit: str | None = None
     revision: int = 0
     epoch: int = 0
@@ -55,12 +55,12 @@ class Revision(Value):
     components: tuple[Component, ...]
     edges: tuple[Edge, ...] = ()
     images: dict[str, str] = {}
-    settings: Settings = Settings()
-    left_out: dict[str, str] = {}
+    settings: AppOverrides = AppOverrides()
+    skipped_components: dict[str, str] = {}
     created_at: Time
 
     def tree_of(self, component: str) -> str:
-        return self.left_out.get(component, self.tree)
+        return self.skipped_components.get(component, self.tree)
 
     def component(self, name: str) -> Component | None:
         return next((c for c in self.components if c.name == name), None)

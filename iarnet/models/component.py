@@ -69,7 +69,7 @@ class HealthCheck(Value):
         return 500 if self.path == "/" else 400
 
 
-class Limits(Value):
+class CircuitBreakerLimits(Value):
     """How much the gateway leads to each port of a component at a time; None: any number.
 
     What is above is turned away at once: requests with 503, connections by closing them. Without room among the
@@ -83,7 +83,7 @@ class Limits(Value):
     retries: int | None = Field(default=None, ge=1, le=1_000_000)
 
 
-class Ejection(Value):
+class OutlierDetection(Value):
     """An instance that answers so many requests in a row with 500 or more gets none for a while.
 
     `percent`: of the instances, that many at most at a time. Those that are left must carry the load.
@@ -114,7 +114,7 @@ class Volume(Value):
     name: ComponentName
     path: str = Field(pattern=r"^/")
     read_only: bool = False
-    of: ComponentName | None = None
+    owner_component: ComponentName | None = None
 
 
 class Build(Value):
@@ -127,10 +127,10 @@ class Build(Value):
 
     context: str = "."
     dockerfile: str | None = None
-    recipe: str | None = None
+    dockerfile_inline: str | None = None
     target: str | None = None
     args: dict[str, str] = {}
-    added: tuple[tuple[str, str], ...] = ()
+    overlay: tuple[tuple[str, str], ...] = ()
 
 
 class Component(Value):
@@ -150,8 +150,8 @@ class Component(Value):
     ports: tuple[Port, ...] = ()
     env: tuple[EnvVar, ...] = ()
     health: HealthCheck | None = None
-    limits: Limits | None = None
-    ejection: Ejection | None = None
+    limits: CircuitBreakerLimits | None = None
+    ejection: OutlierDetection | None = None
     resources: Resources = Resources(cpu_millis=250, memory_bytes=256 * MIB)
     volumes: tuple[Volume, ...] = ()
     replicas: int = Field(default=1, ge=0, le=100)

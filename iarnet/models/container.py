@@ -73,15 +73,15 @@ class Container(Value):
     network: Literal["app", "none"] = "app"
     hostname: HostName | None = None
     domain: HostName | None = None
-    hosts: dict[HostName, Address | Literal["host-gateway"]] = {}
+    extra_hosts: dict[HostName, Address | Literal["host-gateway"]] = {}
     dns: tuple[Address, ...] = ()
     dns_search: tuple[str, ...] = ()
     dns_options: tuple[str, ...] = ()
     init: bool = True
-    terminal: bool = False
+    tty: bool = False
     stdin: bool = False
     stop_signal: str | None = Field(default=None, pattern=r"^[A-Za-z0-9+-]{1,20}$")
-    stop_s: float = Field(default=STOP_S, ge=0, le=MAX_STOP_S)
+    stop_grace_period_s: float = Field(default=STOP_S, ge=0, le=MAX_STOP_S)
     read_only: bool = False
     tmpfs: dict[Folder, str] = {}
     shm_bytes: int = Field(default=0, ge=0)
@@ -89,7 +89,7 @@ class Container(Value):
     ulimits: dict[str, Ulimit] = {}
     sysctls: dict[Sysctl, str] = {}
     groups: tuple[str, ...] = ()
-    dropped: tuple[str, ...] = ()
+    cap_drop: tuple[str, ...] = ()
     oom_score: int = Field(default=0, ge=0, le=1000)
     runtime: str | None = Field(default=None, pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$")
     labels: dict[Label, str] = {}

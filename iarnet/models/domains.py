@@ -7,7 +7,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, ComponentName, Time, Value
 from iarnet.models.traffic import HostName
 
-CertificateKind = Literal["own", "given", "acme", "none"]
+CertificateKind = Literal["internal", "uploaded", "acme", "none"]
 
 
 class Domain(Value):
@@ -23,8 +23,8 @@ class Domain(Value):
     app: AppName
     component: ComponentName
     port: int = Field(default=0, ge=0, le=65535)
-    certificate: CertificateKind = "own"
-    plain: bool = False
+    certificate: CertificateKind = "internal"
+    allow_http: bool = False
     redirect_to: HostName | None = None
     problem: str = ""
 

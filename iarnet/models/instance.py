@@ -1,7 +1,5 @@
 """One running replica of a component on a provider."""
 
-import hashlib
-import json
 from typing import Literal, NamedTuple
 
 from pydantic import Field
@@ -9,6 +7,7 @@ from pydantic import Field
 from iarnet.models.base import AppName, ComponentName, Time, Value
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Volume
 from iarnet.models.container import Container, File, HostName
+from iarnet.models.hashing import compute_hash
 from iarnet.models.resources import Resources
 
 
@@ -49,20 +48,20 @@ class InstanceSpec(Value):
     capabilities: tuple[str, ...] = ()
     working_dir: str | None = None
     aliases: tuple[str, ...] = ()
-    hosts: dict[HostName, int] = {}
-    room: int = Field(default=0, ge=0)
+    gateway_hosts: dict[HostName, int] = {}
+    network_size: int = Field(default=0, ge=0)
     files: tuple[File, ...] = ()
     container: Container = Container()
 
     @property
     def spec_hash(self) -> str:
-        """Changes exactly when a running instance would have to be replaced.
+        """Return a hash that changes exactly when a running instance must be replaced.
 
-        Name, revision, epoch, owner and room say which deployment asked, not what runs, and are left out. So are the
-        hosts: a neighbour that is added later is found by its alias, and one that is served keeps its address.
+        `name`, `revision`, `epoch`, `owner` and `network_size` identify the deployment, not the workload, and are
+        excluded. So is `gateway_hosts`: a component added later is found by its alias, and a served one keeps its
+        address.
         """
-        what = self.model_dump(mode="json", exclude={"name", "revision", "epoch", "owner", "hosts", "room"})
-        return hashlib.sha256(json.dumps(what, sort_keys=True).encode()).hexdigest()[:16]
+        return compute_hash(self)
 
     def is_done_by(self, instance: "Instance") -> bool:
         """It is a job, and that one has carried it out: it is not to run again."""

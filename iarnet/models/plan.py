@@ -38,7 +38,7 @@ class Operation(Value):
     until: Condition = "healthy"
     serves: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
-    room: int = 0
+    network_size: int = 0
     hold: bool = False
     volumes: tuple[str, ...] = ()
     after: tuple[str, ...] = ()
@@ -54,12 +54,12 @@ class Kept(Value):
     reason: str = "unchanged"
 
 
-class Lasting(Value):
+class IrreversibleEffect(Value):
     """What an operation (or none: it is so already) leaves, and no plan takes back; `what` goes on after "left: "."""
 
     operation: str = ""
     component: str
-    what: str
+    description: str
 
 
 class Plan(Value):
@@ -74,7 +74,7 @@ class Plan(Value):
     kept: tuple[Kept, ...] = ()
     placement: Placement = Placement()
     notes: tuple[str, ...] = ()
-    lasting: tuple[Lasting, ...] = ()
+    irreversible_effects: tuple[IrreversibleEffect, ...] = ()
     batches: tuple[tuple[str, ...], ...] = ()
 
     @property

@@ -83,7 +83,7 @@ class ProviderState(Value):
     status: ProviderStatus
     capacity: Capacity
     reserved: Resources = Resources()
-    ours: Resources = Resources()
+    managed_usage: Resources = Resources()
     health: ProviderHealth
     seen_at: Time
 

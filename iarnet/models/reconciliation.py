@@ -64,7 +64,7 @@ class Reconciliation(Request):
     provider_id: str
     dry_run: bool = False
     remove_volumes: bool = False
-    looks: int = Field(default=1, ge=1, le=100)
+    max_passes: int = Field(default=1, ge=1, le=100)
 
 
 class ProviderReport(Value):

@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 from pydantic import Field, StringConstraints
 
 from iarnet.models.base import NUMBER, AppName, ComponentName, Value
-from iarnet.models.component import Ejection, HealthCheck, Limits
+from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
 
 Protocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
 HTTP_PROTOCOLS: tuple[Protocol, ...] = ("http", "grpc", "websocket")
@@ -33,10 +33,10 @@ class ServedPort(Value):
     port: int = Field(ge=1, le=65535)
     protocol: Protocol = "http"
     host_port: int | None = Field(default=None, ge=1, le=65535)
-    slot: int = Field(default=0, ge=0)
+    address_index: int = Field(default=0, ge=0)
     health: HealthCheck | None = None
-    limits: Limits | None = None
-    ejection: Ejection | None = None
+    limits: CircuitBreakerLimits | None = None
+    ejection: OutlierDetection | None = None
     names: tuple[str, ...] = ()
 
     @property

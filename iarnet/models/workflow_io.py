@@ -104,7 +104,8 @@ class ComponentProgress(Value):
 
 class Failure(Value):
     """Why a change failed: `code` is stable, `where` names the thing concerned (a file and line, a key), `log` holds
-    the last lines of the instance that failed, `observed` the settings that fit what was seen instead, `not_undone`
+    the last lines of the instance that failed, `observed` the settings that fit what was seen
+    instead, `rollback_leftovers`
     what is left of a change that was undone."""
 
     code: str
@@ -114,7 +115,7 @@ class Failure(Value):
     component: str = ""
     log: tuple[str, ...] = ()
     observed: dict[str, str] = {}
-    not_undone: tuple[str, ...] = ()
+    rollback_leftovers: tuple[str, ...] = ()
 
 
 DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "cancelled"]
@@ -123,7 +124,7 @@ DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "can
 class Progress(Value):
     """The answer to the query `progress`, and what the web UI shows as the run's details.
 
-    `not_undone`: what is left of a change that was undone, failed or cancelled.
+    `rollback_leftovers`: what is left of a change that was undone, failed or cancelled.
     """
 
     app: AppName
@@ -133,7 +134,7 @@ class Progress(Value):
     step: str = ""
     components: tuple[ComponentProgress, ...] = ()
     failure: Failure | None = None
-    not_undone: tuple[str, ...] = ()
+    rollback_leftovers: tuple[str, ...] = ()
 
 
 class ChangeResult(Value):
@@ -168,7 +169,7 @@ class Deployment(Value):
     trace: str = ""
 
 
-class Begin(Value):
+class BeginInput(Value):
     """The start of a change, in the store: a fresh epoch for the app. `request` is kept for whoever tries it
     again."""
 

@@ -26,7 +26,7 @@ class Addresses:
         version = await self._traffic.version()
         if version != self._version:
             services = await self._traffic.services(provider_id=self._provider.info.id)
-            self._known = {(s.app, s.slot): s.address for s in services if s.slot}
+            self._known = {(s.app, s.address_index): s.address for s in services if s.address_index}
             self._version = version
         for (app, slot), address in self._known.items():
             await self._check(app, slot, address)

@@ -13,7 +13,7 @@ import structlog
 
 from iarnet.errors import IarnetError
 from iarnet.gateway.base import Gateway
-from iarnet.models.activity_io import Batch
+from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import EventKind, ProviderEvent, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, Resources
@@ -57,7 +57,7 @@ class ProviderMonitor:
         self._addresses = Addresses(provider, store.traffic)
         # Cursors go on rising over restarts of the process, so that a workflow can tell new from known.
         self._cursor = time.time_ns() // 1_000_000
-        self._batches: deque[Batch] = deque(maxlen=_KEPT)
+        self._batches: deque[ProviderEventBatch] = deque(maxlen=_KEPT)
         self._news = asyncio.Condition()
         self._status: ProviderStatus | None = None
         self._capacity = Capacity(total=Resources(), used=Resources(), available=Resources())
@@ -96,7 +96,7 @@ class ProviderMonitor:
         states = await self._store.providers.states()
         known = next((s for s in states if s.info.id == self.provider.info.id), None)
         if known and known.status == "active":
-            self._capacity, self._ours = known.capacity, known.ours
+            self._capacity, self._ours = known.capacity, known.managed_usage
             await self._seen(await self.provider.check())
         else:
             await self.measure()
@@ -108,7 +108,7 @@ class ProviderMonitor:
             await self._measure_capacity()
         await self._seen(health)
 
-    async def follow(self, cursor: int) -> AsyncIterator[Batch]:
+    async def follow(self, cursor: int) -> AsyncIterator[ProviderEventBatch]:
         """Batches after `cursor`, and then as they come, until closed: what has piled up while the last was told as
         one."""
         self._number_after(cursor)
@@ -238,7 +238,7 @@ class ProviderMonitor:
                 info=self.provider.info,
                 status=status,
                 capacity=self._capacity,
-                ours=self._ours,
+                managed_usage=self._ours,
                 health=health,
                 seen_at=self._clock(),
             )
@@ -269,7 +269,7 @@ class ProviderMonitor:
             self._cursor += 1
             told = status if status != "draining" else None
             self._batches.append(
-                Batch(provider_id=self.provider.info.id, cursor=self._cursor, events=events, status=told)
+                ProviderEventBatch(provider_id=self.provider.info.id, cursor=self._cursor, events=events, status=told)
             )
             self._news.notify_all()
 
@@ -282,10 +282,10 @@ def news_among(events: Sequence[ProviderEvent], expected: Collection[EventKind])
     return [event for n, event in enumerate(events) if n >= caused or event.kind not in expected]
 
 
-def joined(batches: Sequence[Batch]) -> list[Batch]:
+def joined(batches: Sequence[ProviderEventBatch]) -> list[ProviderEventBatch]:
     """The same news in fewer batches. Each costs a signal and two tasks of workflows. What becomes of the provider
     itself stays in its place among them."""
-    made: list[Batch] = []
+    made: list[ProviderEventBatch] = []
     for batch in batches:
         before = made[-1] if made else None
         if before and not (before.status or batch.status) and len(before.events) < _TOGETHER:

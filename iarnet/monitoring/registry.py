@@ -7,7 +7,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 import structlog
 
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import Batch
+from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.provider import EventKind
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.providers.base import Provider
@@ -53,7 +53,7 @@ class NodeMonitors:
         monitor = self._monitors.get(provider_id)
         return monitor.handling(instance, expected) if monitor else nullcontext()
 
-    async def follow(self, provider_id: str, cursor: int) -> AsyncIterator[Batch]:
+    async def follow(self, provider_id: str, cursor: int) -> AsyncIterator[ProviderEventBatch]:
         """Also of a provider that is attached later, or taken away and attached again."""
         while True:
             async with self._added:

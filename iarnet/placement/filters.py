@@ -12,7 +12,7 @@ Filter = Callable[[Sequence[Demand], ProviderState], str | None]
 def free(state: ProviderState) -> Resources:
     """`total − reserved − foreign`, where foreign is what is used by others than our own instances: ours count by
     what they were promised, not by what they happen to use at the moment."""
-    foreign = state.capacity.used.minus(state.ours)
+    foreign = state.capacity.used.minus(state.managed_usage)
     return state.capacity.total.minus(state.reserved).minus(foreign)
 
 

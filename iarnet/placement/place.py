@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from iarnet.errors import NoRoom
+from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import Assignment, Demand, Placement, Rejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
@@ -19,7 +19,8 @@ def place(
     groups: Sequence[Sequence[Demand]], providers: Sequence[ProviderState], policy: str = "fit", app: str = "APP"
 ) -> Placement:
     """A provider for each group of components that must be together (they reach each other by name, and names end
-    at a provider's network). Raises `NoRoom` with why each provider lost, and a command for `app` that asks for less.
+    at a provider's network). Raises `InsufficientCapacity` with why each provider lost, and a
+    command for `app` that asks for less.
 
     Largest group first; each choice counts as reserved for the following ones.
     """
@@ -62,13 +63,13 @@ def _reason(group: Sequence[Demand], fitting: int, known: int) -> str:
     return f"best of {fitting} that can take it ({known} known){together}"
 
 
-def _no_room(group: Sequence[Demand], rejections: Sequence[Rejection], ask_less: str) -> NoRoom:
+def _no_room(group: Sequence[Demand], rejections: Sequence[Rejection], ask_less: str) -> InsufficientCapacity:
     """The first to be named is who asks for most."""
     most = largest(group)
     names = ", ".join(d.component for d in (most, *(d for d in group if d is not most)))
     why = "; ".join(f"{r.provider_id}: {r.reason.rstrip('.')}" for r in rejections)
     none_answers = all(r.filter == "status" for r in rejections)
-    return NoRoom(
+    return InsufficientCapacity(
         f"No provider can take {names}: {why}." if rejections else f"There is no provider for {names}.",
         where=names,
         component=most.component,

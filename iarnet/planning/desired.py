@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
-from iarnet.errors import InvalidComponent, MissingSetting
+from iarnet.errors import InvalidComponent, MissingVariable
 from iarnet.models.app import Revision
 from iarnet.models.component import HARMLESS_CAPABILITIES, IN_BROWSER, Component, EnvVar
 from iarnet.models.container import File, is_address
@@ -30,7 +30,7 @@ def written(component: Component) -> Component:
     """With the settings that its build writes into its pages, or asks for while it makes them. What the declaration
     says of the build counts more."""
     plain = {env.name: env.value for env in component.env if env.value is not None and env.secret is None}
-    recipe = (component.build and component.build.recipe) or ""
+    recipe = (component.build and component.build.dockerfile_inline) or ""
     told = {name: value for name, value in plain.items() if name.startswith(IN_BROWSER) or f"\nARG {name}=" in recipe}
     if component.build is None or not told:
         return component
@@ -39,11 +39,11 @@ def written(component: Component) -> Component:
 
 
 def check(app: str, component: Component) -> None:
-    """Refuse what could never run, or must not. Raises `MissingSetting`, `InvalidComponent`."""
+    """Refuse what could never run, or must not. Raises `MissingVariable`, `InvalidComponent`."""
     missing = [env.name for env in component.env if env.required and env.value is None and env.secret is None]
     if missing:
         given = " ".join(f"--set {component.name}.env.{name}=VALUE" for name in missing)
-        raise MissingSetting(
+        raise MissingVariable(
             f"{component.name} needs {', '.join(missing)}, and nobody has set it.",
             component=component.name,
             where=f"{component.name}.env.{missing[0]}",
@@ -51,7 +51,7 @@ def check(app: str, component: Component) -> None:
         )
     unknown = next((file for file in component.files if file.value is None and file.secret is None), None)
     if unknown:
-        raise MissingSetting(
+        raise MissingVariable(
             f"{component.name} needs the file {unknown.path}, and nobody has said what is in it.",
             component=component.name,
             where=f"{component.name}.file.{unknown.name}",
@@ -124,7 +124,7 @@ def instance_specs(
             capabilities=_capabilities(component),
             working_dir=component.working_dir,
             aliases=(component.name, *(alias for alias in component.aliases if not is_address(alias))),
-            hosts=dict(sorted((aliases | dict(served)).items())),
+            gateway_hosts=dict(sorted((aliases | dict(served)).items())),
             files=component.files,
             container=component.container,
         )
@@ -138,7 +138,7 @@ def _published_at(component: Component, host_ports: Mapping[str, int]) -> dict[i
 
 
 def _capabilities(component: Component) -> tuple[str, ...]:
-    dropped = component.container.dropped
+    dropped = component.container.cap_drop
     if component.capabilities:
         return tuple(name for name in component.capabilities if name not in dropped)
     return () if "ALL" in dropped else tuple(name for name in _usual(component) if name not in dropped)
@@ -147,7 +147,7 @@ def _capabilities(component: Component) -> tuple[str, ...]:
 def _usual(component: Component) -> tuple[str, ...]:
     """What images expect that start as root to become somebody else (nginx dies without); what names its user, as
     everything does that we write the recipe of, needs none."""
-    recipe = component.build.recipe if component.build else None
+    recipe = component.build.dockerfile_inline if component.build else None
     if component.user or (recipe and "\nUSER " in recipe):
         return ()
     return tuple(sorted(HARMLESS_CAPABILITIES))

@@ -174,7 +174,7 @@ def _builds(new: Sequence[Wanted]) -> list[Operation]:
     operations: list[Operation] = []
     last: dict[str, str] = {}
     for image, build in _makers(new).items():
-        before = last.get(build.build.context) if build.build.recipe else None
+        before = last.get(build.build.context) if build.build.dockerfile_inline else None
         operations.append(
             Operation(
                 id=f"build.{build.component}",
@@ -185,7 +185,7 @@ def _builds(new: Sequence[Wanted]) -> list[Operation]:
                 reason=f"image {image}",
             )
         )
-        if build.build.recipe:
+        if build.build.dockerfile_inline:
             last[build.build.context] = operations[-1].id
     return operations
 

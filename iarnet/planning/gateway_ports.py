@@ -27,8 +27,8 @@ class Serving:
     @property
     def moved(self) -> set[str]:
         """The components that are not where they were: what runs and knows the old address must be replaced."""
-        now = {port.component: port.slot for port in self.after}
-        return {port.component for port in self.before if now.get(port.component) != port.slot}
+        now = {port.component: port.address_index for port in self.after}
+        return {port.component for port in self.before if now.get(port.component) != port.address_index}
 
 
 def served(
@@ -45,7 +45,7 @@ def served(
     here; a port that its holder gives up is free only afterwards. Whoever wants a port that the gateway can't open,
     below `lowest` or `held` by a stranger, is left as it is: its neighbours reach it directly.
     """
-    at = {port.component: port.slot for port in before}
+    at = {port.component: port.address_index for port in before}
     found: list[ServedPort] = []
     notes: list[str] = []
     for component in sorted(components, key=lambda c: c.name not in at):
@@ -56,7 +56,7 @@ def served(
         if obstacle := _obstacle(wanted, slots, lowest, held):
             notes.append(f"{component.name} is reached directly, not through the gateway: {obstacle}")
             continue
-        found += [port.model_copy(update={"slot": slots[0]}) for port in wanted]
+        found += [port.model_copy(update={"address_index": slots[0]}) for port in wanted]
     return tuple(found), notes
 
 
@@ -188,7 +188,7 @@ def _obstacle(wanted: Sequence[ServedPort], slots: Sequence[int], lowest: int, h
 
 
 def _clashes(port: ServedPort, slot: int, others: Sequence[ServedPort]) -> bool:
-    there = (other for other in others if other.slot == slot and _place(other) == _place(port))
+    there = (other for other in others if other.address_index == slot and _place(other) == _place(port))
     return any(not (_tells(other) and _tells(port)) for other in there)
 
 

@@ -3,25 +3,27 @@
 from collections.abc import Collection, Iterable, Sequence
 
 from iarnet.models.instance import Instance
-from iarnet.models.plan import Lasting, Operation
+from iarnet.models.plan import IrreversibleEffect, Operation
 
 
 def lasting(
     operations: Iterable[Operation], actual: Sequence[Instance], back: Collection[str]
-) -> tuple[Lasting, ...]:
+) -> tuple[IrreversibleEffect, ...]:
     """One entry for each effect that no plan takes back. `back`: the components of the revision to go back to."""
     there = {(i.name, i.provider_id): i for i in actual}
     return tuple(
-        Lasting(operation=op.id, component=op.component, what=what)
+        IrreversibleEffect(operation=op.id, component=op.component, description=what)
         for op in operations
         for what in _left(op, there.get((op.instance, op.provider_id)), back)
     )
 
 
-def stranded(actual: Sequence[Instance], unreachable: Collection[str]) -> tuple[Lasting, ...]:
+def stranded(actual: Sequence[Instance], unreachable: Collection[str]) -> tuple[IrreversibleEffect, ...]:
     """What can't be taken away now."""
     return tuple(
-        Lasting(component=i.component, what=f"{i.name} on {i.provider_id}, until that can be reached again")
+        IrreversibleEffect(
+            component=i.component, description=f"{i.name} on {i.provider_id}, until that can be reached again"
+        )
         for i in actual
         if i.provider_id in unreachable
     )

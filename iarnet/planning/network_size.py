@@ -15,7 +15,7 @@ def with_room(operations: Sequence[Operation], kept: Sequence[Kept]) -> tuple[Op
 
 def _roomy(operation: Operation, room: int) -> Operation:
     if operation.kind == "serve":
-        return operation.model_copy(update={"room": room})
+        return operation.model_copy(update={"network_size": room})
     if operation.spec:
-        return operation.model_copy(update={"spec": operation.spec.model_copy(update={"room": room})})
+        return operation.model_copy(update={"spec": operation.spec.model_copy(update={"network_size": room})})
     return operation

@@ -24,7 +24,9 @@ def partial(new: Revision, released: Collection[str], old: Revision) -> Revision
             "components": tuple(there.values()),
             "edges": tuple(edge for edge in edges if edge.to in there),
             "images": {name: (old if name in stay else new).images[name] for name in there},
-            "left_out": {name: old.tree_of(name) if name in stay else "" for name in named if name not in released},
+            "skipped_components": {
+                name: old.tree_of(name) if name in stay else "" for name in named if name not in released
+            },
         }
     )
 
@@ -33,7 +35,7 @@ def refuse_all_but_size(old: Revision, request: ChangeRequest) -> None:
     """Of what was left out only what came of its code and settings is known. Raises `InvalidInput`."""
     for key, value in (request.settings | request.secrets).items():
         name, _, field = key.partition(".")
-        if name in old.left_out and not (value and field in _SIZE and old.component(name)):
+        if name in old.skipped_components and not (value and field in _SIZE and old.component(name)):
             raise InvalidInput(
                 f"{key} can't change by itself: {name} was left out of the last deployment.",
                 component=name,
@@ -54,4 +56,4 @@ def _refuse_heir(app: str, heir: Component, gone: Sequence[Component]) -> None:
 
 
 def _data(component: Component) -> set[tuple[str, str]]:
-    return {(v.of or component.name, v.name) for v in component.volumes if not v.read_only}
+    return {(v.owner_component or component.name, v.name) for v in component.volumes if not v.read_only}

@@ -18,7 +18,7 @@ def with_data_kept(components: Sequence[Component], before: Sequence[Component])
 
     def kept(component: Component, volume: Volume) -> Volume:
         owner = owners[_owner(component, volume), volume.name]
-        return volume.model_copy(update={"of": owner if owner != component.name else None})
+        return volume.model_copy(update={"owner_component": owner if owner != component.name else None})
 
     return tuple(c.model_copy(update={"volumes": tuple(kept(c, v) for v in c.volumes)}) for c in components)
 
@@ -49,4 +49,4 @@ class _Known:
 
 
 def _owner(component: Component, volume: Volume) -> str:
-    return volume.of or component.name
+    return volume.owner_component or component.name

@@ -64,7 +64,7 @@ class CodeAnalysisResponse(_message.Message):
 class Component(_message.Message):
     __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container")
     class Build(_message.Message):
-        __slots__ = ("context", "dockerfile", "recipe", "target", "args", "added")
+        __slots__ = ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay")
         class ArgsEntry(_message.Message):
             __slots__ = ("key", "value")
             KEY_FIELD_NUMBER: _ClassVar[int]
@@ -74,17 +74,17 @@ class Component(_message.Message):
             def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
         CONTEXT_FIELD_NUMBER: _ClassVar[int]
         DOCKERFILE_FIELD_NUMBER: _ClassVar[int]
-        RECIPE_FIELD_NUMBER: _ClassVar[int]
+        DOCKERFILE_INLINE_FIELD_NUMBER: _ClassVar[int]
         TARGET_FIELD_NUMBER: _ClassVar[int]
         ARGS_FIELD_NUMBER: _ClassVar[int]
-        ADDED_FIELD_NUMBER: _ClassVar[int]
+        OVERLAY_FIELD_NUMBER: _ClassVar[int]
         context: str
         dockerfile: str
-        recipe: str
+        dockerfile_inline: str
         target: str
         args: _containers.ScalarMap[str, str]
-        added: _containers.RepeatedCompositeFieldContainer[_struct_pb2.ListValue]
-        def __init__(self, context: _Optional[str] = ..., dockerfile: _Optional[str] = ..., recipe: _Optional[str] = ..., target: _Optional[str] = ..., args: _Optional[_Mapping[str, str]] = ..., added: _Optional[_Iterable[_Union[_struct_pb2.ListValue, _Mapping]]] = ...) -> None: ...
+        overlay: _containers.RepeatedCompositeFieldContainer[_struct_pb2.ListValue]
+        def __init__(self, context: _Optional[str] = ..., dockerfile: _Optional[str] = ..., dockerfile_inline: _Optional[str] = ..., target: _Optional[str] = ..., args: _Optional[_Mapping[str, str]] = ..., overlay: _Optional[_Iterable[_Union[_struct_pb2.ListValue, _Mapping]]] = ...) -> None: ...
     class Port(_message.Message):
         __slots__ = ("port", "protocol", "publish", "host_port")
         PORT_FIELD_NUMBER: _ClassVar[int]
@@ -149,16 +149,16 @@ class Component(_message.Message):
         percent: int
         def __init__(self, after: _Optional[int] = ..., for_s: _Optional[float] = ..., percent: _Optional[int] = ...) -> None: ...
     class Volume(_message.Message):
-        __slots__ = ("name", "path", "read_only", "of")
+        __slots__ = ("name", "path", "read_only", "owner_component")
         NAME_FIELD_NUMBER: _ClassVar[int]
         PATH_FIELD_NUMBER: _ClassVar[int]
         READ_ONLY_FIELD_NUMBER: _ClassVar[int]
-        OF_FIELD_NUMBER: _ClassVar[int]
+        OWNER_COMPONENT_FIELD_NUMBER: _ClassVar[int]
         name: str
         path: str
         read_only: bool
-        of: str
-        def __init__(self, name: _Optional[str] = ..., path: _Optional[str] = ..., read_only: _Optional[bool] = ..., of: _Optional[str] = ...) -> None: ...
+        owner_component: str
+        def __init__(self, name: _Optional[str] = ..., path: _Optional[str] = ..., read_only: _Optional[bool] = ..., owner_component: _Optional[str] = ...) -> None: ...
     class File(_message.Message):
         __slots__ = ("name", "path", "value", "secret", "mode", "uid", "gid")
         NAME_FIELD_NUMBER: _ClassVar[int]

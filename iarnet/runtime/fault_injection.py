@@ -43,7 +43,7 @@ POINTS = MappingProxyType(
         "instance.recorded": "a container is recorded, and nobody waits until it is ready",
         "instance.ready": "an instance is ready, and nobody is led to it",
         "deploy_instance.done": "users are led to an instance, and its run does not know",
-        "carry_out_batch.done": "many instances have come at once, and their run does not know",
+        "execute_batch.done": "many instances have come at once, and their run does not know",
         # Something goes.
         "instance.drained": "nobody is led to an instance any more, and it runs",
         "container.stopped": "a container is stopped, and still there",
@@ -55,7 +55,7 @@ POINTS = MappingProxyType(
         "release_provider.done": "nothing is left on a provider, and the run does not know",
         "sources.forgotten": "an app's code is gone, and its images are not",
         "images.forgotten": "an app's images are gone, and its secrets are not",
-        "forget_source.done": "all that was made for an app is gone, and the run does not know",
+        "delete_source.done": "all that was made for an app is gone, and the run does not know",
         # A change ends.
         "deployment.finished": "a deployment has its end, and its app is as before",
         "revision.running": "an app has its new revision, and what was reserved beyond it is not given back",
@@ -64,7 +64,7 @@ POINTS = MappingProxyType(
         # Something is mended.
         "instance.suspended": "nobody is led to an instance that has died, and it is not restarted",
         "instance.restarted": "an instance is restarted, and nobody waits until it is ready",
-        "mend_instance.done": "users are led to an instance again, and its watch does not know",
+        "restart_instance.done": "users are led to an instance again, and its watch does not know",
         "start_change.done": "a change that heals is started, and the watch does not know",
         # A name gets its certificate.
         "key.stored": "a certificate's key is stored, and the certificate is not",

@@ -11,7 +11,15 @@ from pathlib import Path
 
 from pydantic import TypeAdapter, ValidationError
 
-from iarnet.errors import IarnetError, InvalidInput, Missing, NotFound, RefNotFound, SourceError, SourceTooLarge
+from iarnet.errors import (
+    IarnetError,
+    InvalidInput,
+    NotFound,
+    PrerequisiteMissing,
+    RefNotFound,
+    SourceError,
+    SourceTooLarge,
+)
 from iarnet.models.base import AppName
 from iarnet.models.source import GitSource, Source
 from iarnet.observability.tracing import traced
@@ -50,7 +58,7 @@ class GitSources:
 
     `ca_bundle` and `proxy` are for https. With a proxy, the proxy decides which hosts a name may lead to. A tree that
     is not here, but that `recall` knows, was imported by another worker: it is fetched when it is read.
-    Raises `Missing` when there is no git.
+    Raises `PrerequisiteMissing` when there is no git.
     """
 
     def __init__(
@@ -288,7 +296,7 @@ class GitSources:
 def _found(program: str) -> str:
     path = shutil.which(program)
     if path is None:
-        raise Missing(f"{program} is not installed.", where=program, hint="Install git 2.37 or newer.")
+        raise PrerequisiteMissing(f"{program} is not installed.", where=program, hint="Install git 2.37 or newer.")
     return path
 
 

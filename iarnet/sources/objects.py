@@ -9,7 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, cast
 
-from iarnet.errors import Missing, NotFound, SourceError, SourceTooLarge
+from iarnet.errors import NotFound, PrerequisiteMissing, SourceError, SourceTooLarge
 from iarnet.sources import ls_tree
 from iarnet.sources.ls_tree import Item
 
@@ -238,7 +238,7 @@ def _open(repository: Path, env: dict[str, str]) -> "Repo":
     try:
         from git import Repo
     except ImportError as error:
-        raise Missing("git is not installed.", where="git", hint="Install git 2.37 or newer.") from error
+        raise PrerequisiteMissing("git is not installed.", where="git", hint="Install git 2.37 or newer.") from error
     if not repository.is_dir():
         raise NotFound("Nothing of this application has been fetched here.", hint="Import it first.")
     repo = Repo(repository)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, Missing, RepositoryNotFound, SourceError
+from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
 from iarnet.secrets.base import Secrets, holding
 from iarnet.sources.git_env import GitProgram, Settings, environment, pinned, ssh_command
 from iarnet.sources.git_errors import failure, is_redirect, is_unknown_object, not_in_git
@@ -73,7 +73,9 @@ class Remotes:
 
     async def _secret(self, credential: str) -> str:
         if self.secrets is None:
-            raise Missing("This node keeps no secrets.", where=credential, hint="Configure secrets.key_file.")
+            raise PrerequisiteMissing(
+                "This node keeps no secrets.", where=credential, hint="Configure secrets.key_file."
+            )
         return await self.secrets.get(holding(credential))
 
 
@@ -142,7 +144,9 @@ class Remote:
         if self.url.scheme != "ssh":
             return env
         if not self.door.program.ssh:
-            raise Missing("ssh is not installed.", where="ssh", hint="Install OpenSSH, or use an https address.")
+            raise PrerequisiteMissing(
+                "ssh is not installed.", where="ssh", hint="Install OpenSSH, or use an https address."
+            )
         known = self.door.keys / "known_hosts"
         command = ssh_command(self.door.program, self.url, self.addresses[0], key=self.access.key, known_hosts=known)
         return env | {"GIT_SSH_COMMAND": command, "GIT_SSH_VARIANT": "ssh"}

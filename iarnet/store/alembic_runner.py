@@ -13,13 +13,17 @@ from iarnet.store.database import location
 
 MIGRATIONS = Path(__file__).parent / "migrations"
 _SINCE = "_from_"
+# Schemas below this one come from development builds, whose stored documents use other field names.
+_FIRST_SUPPORTED = "0100"
 
 
 def migrate(connection: Connection, to: str = "head") -> None:
-    """To this revision, in the connection's transaction.
+    """Upgrade the schema to the given revision, in the connection's transaction.
 
-    A database of a newer version stays as it is when this one can work with it: `0009_from_0007` has only added to
-    what programs of 0007 know. Raises `InvalidConfig` for any other.
+    A newer schema is left as it is if this version can use it: `0102_from_0100` only adds to `0100`.
+
+    Raises:
+        InvalidConfig: The schema is newer and incompatible, or older than the first supported one.
     """
     config = Config()
     config.set_main_option("script_location", str(MIGRATIONS).replace("%", "%%"))
@@ -33,6 +37,12 @@ def _is_newer(connection: Connection, scripts: ScriptDirectory) -> bool:
     known = {script.revision for script in scripts.walk_revisions()}
     if current is None or current in known:
         return False
+    if _number(current) < _FIRST_SUPPORTED:
+        raise InvalidConfig(
+            f"The database was written by an earlier development build (schema {current}) and cannot be upgraded.",
+            where=location(connection.engine.url),
+            hint="The database was not changed. Set database_url to a new database, or run the earlier build.",
+        )
     if _number(current.partition(_SINCE)[2]) in map(_number, known):
         return True
     raise InvalidConfig(

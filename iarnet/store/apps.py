@@ -7,7 +7,7 @@ from pydantic import ValidationError
 from sqlalchemy import Connection, Row, bindparam, func, select, update
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
-from iarnet.models.app import App, AppStatus, Settings
+from iarnet.models.app import App, AppOverrides, AppStatus
 from iarnet.models.source import GitSource
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -47,7 +47,7 @@ class SqlApps:
     async def set_running(self, name: str, revision: int, commit: str, epoch: int) -> None:
         await self._update(name, epoch, status="running", revision=revision, commit=commit)
 
-    async def set_settings(self, name: str, settings: Settings) -> None:
+    async def set_settings(self, name: str, settings: AppOverrides) -> None:
         await self._update(name, None, settings=settings)
 
     async def set_git(self, name: str, git: GitSource) -> None:

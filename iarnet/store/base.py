@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from typing import Protocol
 
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import App, AppStatus, Event, Revision, Settings
+from iarnet.models.app import App, AppOverrides, AppStatus, Event, Revision
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import Lease, Place
@@ -19,7 +19,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource, Source
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
-from iarnet.models.workflow_io import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.workflow_io import BeginInput, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 
 Clock = Callable[[], datetime]
 
@@ -49,7 +49,7 @@ class Apps(Protocol):
         """Status `running` at this revision. Raises `StaleEpoch`."""
         ...
 
-    async def set_settings(self, name: str, settings: Settings) -> None: ...
+    async def set_settings(self, name: str, settings: AppOverrides) -> None: ...
 
     async def set_git(self, name: str, git: GitSource) -> None: ...
 
@@ -69,7 +69,7 @@ class Apps(Protocol):
 class Facts(Protocol):
     """What activities record, idempotently."""
 
-    async def begin(self, begin: Begin) -> Deployment:
+    async def begin(self, begin: BeginInput) -> Deployment:
         """Raise the app's epoch and record the deployment; the same `run_id` gives the same deployment again.
 
         Creates the app when `begin.git` is given and there is none; otherwise as `Apps.create`. Sets the app's
@@ -224,7 +224,8 @@ class Ledger(Protocol):
         """All or none. `limits` maps provider to what it has for us: memory, storage and GPU are counted.
 
         Idempotent by lease id: again replaces it, keeps it active when it is, and never refuses what it holds
-        already. Raises `NoRoom` naming the provider and what is short, `SpecMismatch` when an id is another app's.
+        already. Raises `InsufficientCapacity` naming the provider and what is short, `SpecMismatch`
+        when an id is another app's.
         """
         ...
 

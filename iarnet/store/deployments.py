@@ -8,7 +8,7 @@ from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
 from iarnet.errors import NotFound, StaleEpoch
 from iarnet.models.app import App, AppStatus
 from iarnet.models.plan import Cause, Plan
-from iarnet.models.workflow_io import Begin, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.workflow_io import BeginInput, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
 from iarnet.store.apps import change_app, create_app, delete_app, read_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
@@ -36,7 +36,7 @@ class Deployments:
         self._database = database
         self._clock = clock
 
-    async def begin(self, begin: Begin) -> Deployment:
+    async def begin(self, begin: BeginInput) -> Deployment:
         now = self._clock()
         return await self._database.strictly(lambda connection: _begin(connection, begin, now))
 
@@ -89,7 +89,7 @@ class Deployments:
         return await self._database.read(lambda connection: find(connection, _REQUESTS, id=deployment_id).scalar())
 
 
-def _begin(connection: Connection, begin: Begin, now: datetime) -> Deployment:
+def _begin(connection: Connection, begin: BeginInput, now: datetime) -> Deployment:
     if begun := _of_run(connection, begin.run_id):
         return begun
     app = _app_for(connection, begin, now)
@@ -118,7 +118,7 @@ def _to_go_back_to(app: App, newest: Row[Any] | None) -> int:
     return int(newest.previous_revision)
 
 
-def _app_for(connection: Connection, begin: Begin, now: datetime) -> App:
+def _app_for(connection: Connection, begin: BeginInput, now: datetime) -> App:
     if begin.git is None:
         return read_app(connection, begin.app)
     return create_app(connection, name=begin.app, git=begin.git, title="", now=now)

@@ -6,7 +6,7 @@ from typing import Any
 
 from sqlalchemy import Connection, Row, and_, bindparam, delete, func, not_, or_, select, update
 
-from iarnet.errors import InvalidInput, NoRoom, NotFound, SpecMismatch
+from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
 from iarnet.models.lease import Lease, Place
 from iarnet.models.quantity import format_millis, format_size
 from iarnet.models.resources import Resources
@@ -164,7 +164,7 @@ def _refuse_without_room(
         if wanted > max(free, getattr(before, key)):
             shown = format_millis if key.endswith("millis") else format_size
             size = f"{shown(wanted)} asked, {shown(max(0, free))} free of {shown(getattr(limit, key))}"
-            raise NoRoom(
+            raise InsufficientCapacity(
                 f"{provider_id} is short of {key.partition('_')[0]}: {size}",
                 where=provider_id,
                 component=next(lease.component for lease in new if getattr(lease.resources, key)),

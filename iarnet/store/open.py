@@ -5,7 +5,7 @@ from pathlib import Path
 from sqlalchemy import URL, make_url
 from sqlalchemy.exc import ArgumentError
 
-from iarnet.errors import InvalidConfig, Missing
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.sql import SqlStore
@@ -18,7 +18,7 @@ async def open_store(url: str, clock: Clock) -> SqlStore:
 
     A SQLite file is made when there is none (mode 0600: it holds sealed secrets). `clock` gives timezone-aware
     times. Raises `InvalidConfig` for another kind of URL and for a database that a newer version has written,
-    `StoreUnavailable` when it does not answer, `Missing` when the file can't be made.
+    `StoreUnavailable` when it does not answer, `PrerequisiteMissing` when the file can't be made.
     """
     database = database_at(url)
     try:
@@ -52,7 +52,7 @@ def _sqlite(url: URL) -> Database:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch(mode=0o600)
     except OSError as error:
-        raise Missing(
+        raise PrerequisiteMissing(
             f"the database file can't be made: {error.strerror}",
             where=str(path),
             hint="check the folder's owner and permissions, or set database_url to another place",

@@ -14,7 +14,7 @@ from sqlalchemy import (
 )
 
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import Event, Revision, Settings
+from iarnet.models.app import AppOverrides, Event, Revision
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Plan
@@ -50,7 +50,7 @@ apps = Table(
     Column("title", Text, nullable=False),
     Column("git", Document(GitSource), nullable=False),
     Column("status", Text, nullable=False),
-    Column("settings", Document(Settings), nullable=False),
+    Column("settings", Document(AppOverrides), nullable=False),
     Column("commit", Text),
     Column("revision", Integer, nullable=False),
     Column("epoch", BigInteger, nullable=False),

@@ -18,13 +18,13 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.instances import Deploying
 from iarnet.errors import Conflict, ProviderError, SpecMismatch, StaleEpoch
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import Lease
 from iarnet.models.plan import Operation
 from iarnet.models.resources import MIB, Resources
-from iarnet.models.workflow_io import Begin
+from iarnet.models.workflow_io import BeginInput
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.base import Store
 from tests.contract.faulty import Fault, Faulty, Killed
@@ -67,7 +67,7 @@ class EffectsMachine(RuleBasedStateMachine):
     @rule()
     def begin(self) -> None:
         run_id = f"{self.app}-{self.epoch}"
-        begin = Begin(app=self.app, cause="deploy", workflow_id=f"change.{self.app}", run_id=run_id)
+        begin = BeginInput(app=self.app, cause="deploy", workflow_id=f"change.{self.app}", run_id=run_id)
         self.epoch = self._run(self.store.facts.begin(begin)).epoch
 
     @rule(part=PARTS, faults=FAULTS, twice=st.booleans())
@@ -143,7 +143,7 @@ class EffectsMachine(RuleBasedStateMachine):
     def _there(self) -> set[str]:
         return set(self.wanted) - self.lost
 
-    def _deploying(self, part: tuple[str, int]) -> Effect:
+    def _deploying(self, part: tuple[str, int]) -> OperationInput:
         """Room is reserved for it when it is planned, and again when it is planned again."""
         effect = self._effect(part, "deploy", self.epoch)
         spec = effect.operation.spec
@@ -154,10 +154,10 @@ class EffectsMachine(RuleBasedStateMachine):
         self._run(self.store.ledger.reserve([lease], {self.box: Resources(memory_bytes=4 * MIB)}))
         return effect
 
-    def _removing(self, part: tuple[str, int]) -> Effect:
+    def _removing(self, part: tuple[str, int]) -> OperationInput:
         return self._effect(part, "remove", self.epoch)
 
-    def _effect(self, part: tuple[str, int], kind: str, epoch: int) -> Effect:
+    def _effect(self, part: tuple[str, int], kind: str, epoch: int) -> OperationInput:
         component, revision = part
         name = f"iarnet-{self.app}-{component}-r{revision}-0"
         spec = InstanceSpec(
@@ -181,22 +181,22 @@ class EffectsMachine(RuleBasedStateMachine):
             "instance": name,
         }
         operation = Operation.model_validate(same | {"spec": spec if kind == "deploy" else None})
-        return Effect(app=self.app, deployment_id=f"{self.app}.{epoch}", epoch=epoch, operation=operation)
+        return OperationInput(app=self.app, deployment_id=f"{self.app}.{epoch}", epoch=epoch, operation=operation)
 
-    def _deployed(self, effect: Effect) -> None:
+    def _deployed(self, effect: OperationInput) -> None:
         spec = effect.operation.spec
         assert spec is not None
         self.wanted[spec.name] = spec
         self.lost.discard(spec.name)
         self.ended.discard(spec.name)
 
-    def _removed(self, effect: Effect) -> None:
+    def _removed(self, effect: OperationInput) -> None:
         name = effect.operation.instance
         self.wanted.pop(name, None)
         self.lost.discard(name)
         self.ended.discard(name)
 
-    def _done(self, activity: Any, effect: Effect, faults: list[Fault], *, twice: bool = False) -> None:
+    def _done(self, activity: Any, effect: OperationInput, faults: list[Fault], *, twice: bool = False) -> None:
         """Again and again until it has succeeded; `twice`: while an attempt that was given up goes on."""
         self.provider.faults = list(faults)
 
@@ -205,11 +205,11 @@ class EffectsMachine(RuleBasedStateMachine):
 
         self._run(both())
 
-    async def _until_done(self, activity: Any, effect: Effect) -> None:
+    async def _until_done(self, activity: Any, effect: OperationInput) -> None:
         while not await self._attempt(activity, effect):
             pass
 
-    async def _attempt(self, activity: Any, effect: Effect) -> bool:
+    async def _attempt(self, activity: Any, effect: OperationInput) -> bool:
         """False: somebody will try again, Temporal or the next change. Raises what trying again can't help."""
         try:
             await ActivityEnvironment().run(activity, effect)

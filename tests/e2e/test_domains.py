@@ -122,7 +122,7 @@ def test_a_certificate_from_files_is_checked_and_replaced_under_open_connections
         running.ok("domains", "add", "filed.example.org", "filed", "web", *files, "--replace")
         assert later.shown("filed.example.org") == second
         assert open_before.shown("filed.example.org") == first, "its connection was left alone"
-    assert "given" in running.ok("domains", "filed").out
+    assert "uploaded" in running.ok("domains", "filed").out
 
 
 def test_a_port_that_something_else_holds_is_said_and_the_rest_goes_on(

@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from iarnet.config.settings import load_settings
-from iarnet.errors import IarnetError, Missing
+from iarnet.errors import IarnetError, PrerequisiteMissing
 from tests.contract import postgres
 from tests.e2e.busybox import application, server
 from tests.e2e.elsewhere import line
@@ -126,7 +126,7 @@ def test_a_node_that_gets_no_temporal_ends_and_says_why(tmp_path: Path) -> None:
     done = never.cli("--json", "up", timeout_s=60)
     assert done.code == 1
     error = json.loads(done.err.splitlines()[-1])["error"]
-    assert (error["code"], error["where"]) == ("Missing", "temporal.address")
+    assert (error["code"], error["where"]) == ("PrerequisiteMissing", "temporal.address")
     assert error["message"] == "Temporal at 127.0.0.1:1 can't be used: nothing listens there."
 
 
@@ -147,7 +147,7 @@ async def test_what_can_not_be_used_is_said_in_bounded_time(tmp_path: Path, temp
         ]
         told = await asyncio.gather(*(refusal_of(tmp_path, given) for given, _ in cases))
     assert [error.message.split("can't be used: ")[1] for error in told] == [f"{why}." for _, why in cases]
-    assert all(isinstance(error, Missing) and error.hint for error in told)
+    assert all(isinstance(error, PrerequisiteMissing) and error.hint for error in told)
 
 
 async def test_a_certificate_that_can_not_be_read_is_named(tmp_path: Path, temporal: Server) -> None:

@@ -188,7 +188,10 @@ def test_docker_stops_in_the_middle(
         assert {web, "iarnet-cut-first-r1-0"} >= set(cut.instances("cut")) >= {"iarnet-cut-first-r1-0"}
         assert unaccounted(cut, "cut") == [], "what could not be undone is shown"
         until(lambda: states(cut) == {"unreachable"}, "the node knows")
-        assert "can't be reached" in refusal(until(retried, "a retry has its turn"), "NoRoom", 1)["message"]
+        assert (
+            "can't be reached"
+            in refusal(until(retried, "a retry has its turn"), "InsufficientCapacity", 1)["message"]
+        )
 
         way.restore()
         until(lambda: cut.cli("providers", "test", "local-docker").code == 0, "it is back")

@@ -296,14 +296,14 @@ ACTS = (
         check=serves("two"),
         points=(*("instance.drained", "container.stopped", "container.removed", "remove_instance.done"),),
     ),
-    Act(hurt, is_mended, serves("two"), ("instance.suspended", "instance.restarted", "mend_instance.done")),
+    Act(hurt, is_mended, serves("two"), ("instance.suspended", "instance.restarted", "restart_instance.done")),
     Act(robbed, has_ended, serves("two"), ("start_change.done",)),
     Act(named, is_named, serves("two"), ("key.stored", "certificate.recorded")),
     Act(
         begin=lambda life: life.change("scale", {"replicas": {"web": MANY + 1}}),
         ends=has_ended,
         check=serves("two", MANY + 1),
-        points=("carry_out_batch.done",),
+        points=("execute_batch.done",),
     ),
     Act(
         begin=lambda life: life.change("stop"),
@@ -316,7 +316,7 @@ ACTS = (
         ends=lambda life: life.node.api("GET", f"/api/v1/apps/{APP}").status_code == 404,
         check=is_gone,
         points=(
-            *("volume.removed", "sources.forgotten", "images.forgotten", "forget_source.done"),
+            *("volume.removed", "sources.forgotten", "images.forgotten", "delete_source.done"),
             "app.deleted",
         ),
     ),

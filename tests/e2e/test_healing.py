@@ -138,12 +138,12 @@ def test_a_crash_loop_is_said_and_ends_with_its_cause(
     dies_later = "sh -c 'test -e /tmp/once -a ! -e /tmp/cured && exit 3; touch /tmp/once; exec sleep 1000000'"
     deployed(running, repositories, "loop", worker("poor", dies_later), server())
     engine.kill(at(engine, "iarnet-loop-poor-r1-0"))
-    until(lambda: kinds(running, "loop", "instance.given-up"), "it is said")
+    until(lambda: kinds(running, "loop", "instance.crash-loop"), "it is said")
     state = running.api("GET", "/api/v1/apps/loop").json()
     assert state["status"] == "degraded"
     tries = len(kinds(running, "loop", "instance.restarted")) + len(kinds(running, "loop", "instance.restart-failed"))
     assert tries == 5, "the budget"
-    assert len(kinds(running, "loop", "instance.given-up")) == 1
+    assert len(kinds(running, "loop", "instance.crash-loop")) == 1
     assert not started(engine, "iarnet-loop-poor-r1-0")
     assert httpx.get(running.address("loop")).text == "ok\n", "the others go on"
 

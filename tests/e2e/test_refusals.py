@@ -124,12 +124,12 @@ def test_a_mistake_in_the_description(running: NodeProcess, repositories: Path) 
 def test_more_than_any_provider_has(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "huge", server())
     words = ("deploy", source.url, "--name", "huge", "--set", "web.memory=900Gi")
-    error = refused(running, *words, code="NoRoom", status=1)
+    error = refused(running, *words, code="InsufficientCapacity", status=1)
     assert "local-docker: memory 900.0 GiB wanted" in error["message"]
     assert error["component"] == "web"
     assert "memory=" in error["hint"]
     assert unaccounted(running, "huge") == []
-    assert failure(running, "huge", settings={"web.memory": "900Gi"})["code"] == "NoRoom"
+    assert failure(running, "huge", settings={"web.memory": "900Gi"})["code"] == "InsufficientCapacity"
 
     running.ok("fork", "huge", "--set", "web.memory=16Mi")
     assert list(running.instances("huge")) == ["iarnet-huge-web-r2-0"]
@@ -157,10 +157,10 @@ def test_a_second_change_during_the_first(running: NodeProcess, repositories: Pa
 def test_no_provider_at_all(tmp_path: Path, repositories: Path, docker_url: str) -> None:
     source = application(repositories / "bare", worker("one"))
     with node(tmp_path / "node", docker_url, IARNET_DOCKER__HOST="none") as bare:
-        error = refused(bare, "deploy", source.url, "--name", "bare", code="NoRoom", status=1)
+        error = refused(bare, "deploy", source.url, "--name", "bare", code="InsufficientCapacity", status=1)
         assert error["message"] == "There is no provider for one."
         assert "iarnet providers add" in error["hint"]
-        assert failure(bare, "bare")["code"] == "NoRoom"
+        assert failure(bare, "bare")["code"] == "InsufficientCapacity"
         assert unaccounted(bare, "bare") == []
         assert bare.down() == 0
         shutil.rmtree(bare.data / "temporal")  # its database may be lost while no change runs

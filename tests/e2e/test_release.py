@@ -113,4 +113,4 @@ def check_undone(running: NodeProcess, before: dict[str, str], broken: str) -> N
     assert made_again <= {"iarnet-whole-data-r1-0"}, "which has one writer, and stops first"
     left = {"what data may have written to its volume data"}
     left |= {"what the job migrate may have done"} if broken != "data" else set()
-    assert set(last["progress"]["not_undone"]) == set(last["failure"]["not_undone"]) == left
+    assert set(last["progress"]["rollback_leftovers"]) == set(last["failure"]["rollback_leftovers"]) == left

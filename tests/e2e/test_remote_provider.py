@@ -104,7 +104,7 @@ def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProces
     assert failed.code != 0
     progress = engineless.api("GET", "/api/v1/apps/ashore").json()
     error = progress["deployment"]["failure"]
-    assert error["code"] == "NoRoom"
+    assert error["code"] == "InsufficientCapacity"
     assert "providers add" in error["hint"]
     engineless.ok("delete", "ashore", "--yes")
 
@@ -147,7 +147,7 @@ def test_what_has_to_be_built_needs_an_engine_of_the_node(
     source = repository(repositories / "built", Dockerfile='FROM busybox:stable\nCMD ["sleep", "1000"]\n')
     assert engineless.cli("deploy", source.url, "--name", "built").code != 0
     failure = engineless.api("GET", "/api/v1/apps/built").json()["deployment"]["failure"]
-    assert failure["code"] == "Missing"
+    assert failure["code"] == "PrerequisiteMissing"
     assert "no Docker engine to build with" in failure["message"]
     assert "docker.host" in failure["hint"]
     engineless.ok("delete", "built", "--yes")
@@ -227,7 +227,7 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         source = repository(repositories / "late", Dockerfile=dockerfile)
         assert running.cli("deploy", source.url, "--name", "late").code != 0
         failure = running.api("GET", "/api/v1/apps/late").json()["deployment"]["failure"]
-        assert (failure["code"], "local-docker" in failure["message"]) == ("NoRoom", True)
+        assert (failure["code"], "local-docker" in failure["message"]) == ("InsufficientCapacity", True)
         assert "Start Docker" in failure["hint"]
 
         socket_path.symlink_to(docker_url.removeprefix("unix://"))
@@ -242,13 +242,13 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         running.up()
         assert running.cli("deploy", source.url, "--name", "unplaced").code != 0
         failure = running.api("GET", "/api/v1/apps/unplaced").json()["deployment"]["failure"]
-        assert (failure["code"], "no Docker of this machine" in failure["message"]) == ("NoRoom", True)
+        assert (failure["code"], "no Docker of this machine" in failure["message"]) == ("InsufficientCapacity", True)
 
 
 def test_the_mode_for_clusters_is_refused_by_name(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none")
     refusal = refused(never.cli("--json", "up", "--mode", "k8s"))
-    assert (refusal["code"], refusal["where"]) == ("Missing", "mode")
+    assert (refusal["code"], refusal["where"]) == ("PrerequisiteMissing", "mode")
     assert "no Kubernetes provider" in refusal["message"]
     assert not never.data.exists()
 

@@ -176,4 +176,4 @@ async def test_a_limit_says_how_long_to_wait(pebble: PebbleWorld, secrets: Seale
         error = await refused(server(pebble, secrets, directory=f"http://127.0.0.1:{port}/"))
     assert isinstance(error, RateLimited)
     assert "too many new orders recently" in error.message
-    assert error.again_in_s == 1234
+    assert error.retry_after_s == 1234

@@ -36,7 +36,7 @@ from iarnet.models.source import GitSource, Source
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
-    Begin,
+    BeginInput,
     ChangeRequest,
     ChangeResult,
     ComponentProgress,
@@ -85,7 +85,7 @@ class Facts:
         return AnalyzeResult(app=request.app, tree=TREE, components=("web", "db"), edges=1, cached=False)
 
     @activity.defn
-    async def begin(self, begin: Begin) -> Deployment:
+    async def begin(self, begin: BeginInput) -> Deployment:
         return await self.store.facts.begin(begin)
 
     @activity.defn
@@ -129,7 +129,7 @@ class Change:
 
     async def change(self, request: ChangeRequest) -> ChangeResult:
         info = workflow.info()
-        begin = Begin(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
+        begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
         begun = await workflow.execute_activity_method(Facts.begin, begin, **SOON)
         self._progress = Progress(app=request.app, deployment_id=begun.id, step="waiting")
         await workflow.wait_condition(lambda: self._told)
@@ -350,7 +350,7 @@ async def shop(node: Node) -> Node:
     await node.store.apps.create("shop", GitSource(url=URL))
     asked = ChangeRequest(app="shop", revision=1)
     begun = await node.store.facts.begin(
-        Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=asked)
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=asked)
     )
     for number in (1, 2):
         await node.store.facts.save_revision(

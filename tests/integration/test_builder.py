@@ -267,7 +267,7 @@ async def test_a_generated_recipe_in_a_folder_of_a_folder(shop: Workshop) -> Non
     shop.put("apps/shop/web/word.txt", "deep")
     builder = shop.builder()
     recipe = f"FROM {BASE}\nCOPY word.txt /word.txt\nCMD cat /word.txt\n"
-    request = await shop.request(builder, subdir="apps/shop", context="web", recipe=recipe)
+    request = await shop.request(builder, subdir="apps/shop", context="web", dockerfile_inline=recipe)
     result = await builder.build(request, lambda line: None)
     assert shop.run(result.image) == "deep"
 
@@ -464,7 +464,7 @@ async def test_what_is_added_lies_over_what_is_built(shop: Workshop) -> None:
         shop.builder(),
         context="app",
         dockerfile="app/Dockerfile",
-        added=(("app/conf", "/srv/conf"), ("more", "/srv")),
+        overlay=(("app/conf", "/srv/conf"), ("more", "/srv")),
     )
     built = await shop.builder().build(request, [].append)
     assert shop.run(built.image) == "own\nignored\noutside\n"
@@ -473,7 +473,7 @@ async def test_what_is_added_lies_over_what_is_built(shop: Workshop) -> None:
         shop.builder(),
         context="app",
         dockerfile="app/Dockerfile",
-        added=(("app/conf", "/srv/conf"), ("more", "/srv")),
+        overlay=(("app/conf", "/srv/conf"), ("more", "/srv")),
     )
     assert again.image != request.image
     changed = await shop.builder().build(again, [].append)

@@ -12,7 +12,7 @@ from temporalio.testing import ActivityEnvironment
 from activities.certificates import Certifying
 from iarnet.certificates.acme_issuer import AcmeServer
 from iarnet.certificates.internal_ca import OwnAuthority
-from iarnet.models.activity_io import Issue, Issued
+from iarnet.models.activity_io import IssueInput, IssueResult
 from iarnet.models.domains import Certificate, Domain
 from tests.integration.gateway_world import GatewayWorld, gateway_world
 from tests.integration.pebble_world import PebbleWorld, pebble_world
@@ -37,7 +37,7 @@ class Led:
             clock=clock,
         )
         self._certifying = Certifying(
-            world.store, world.secrets, world.gateway, {"own": self.own, "acme": acme}, clock
+            world.store, world.secrets, world.gateway, {"internal": self.own, "acme": acme}, clock
         )
 
     async def add(self, host: str = HOST) -> None:
@@ -45,8 +45,8 @@ class Led:
         await self.world.gateway.refresh("shop")
 
     async def issue(self, host: str = HOST) -> Certificate:
-        issued: Issued = await ActivityEnvironment().run(
-            self._certifying.issue_certificate, Issue(host=host, kind="acme")
+        issued: IssueResult = await ActivityEnvironment().run(
+            self._certifying.issue_certificate, IssueInput(host=host, kind="acme")
         )
         assert issued.problem == ""
         found = await self.world.store.domains.certificate(host)

@@ -15,7 +15,7 @@ from api.context import Services
 from iarnet.gateway.envoy.process import local
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, Port
-from iarnet.models.workflow_io import Begin
+from iarnet.models.workflow_io import BeginInput
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.integration.gateway_world import GatewayWorld, Load, Replica, gateway_world
@@ -144,7 +144,7 @@ async def test_without_envoy_a_write_is_taken_back(
 
 async def _deployed(world: GatewayWorld) -> None:
     facts, now = world.store.facts, datetime.now(UTC)
-    begun = await facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1"))
+    begun = await facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1"))
     component = Component(name="api", kind="api", image="api", ports=(Port(port=world.port),))
     commit = tree = "c" * 40
     revision = Revision(app="shop", number=1, commit=commit, tree=tree, components=(component,), created_at=now)

@@ -29,7 +29,7 @@ async def test_what_the_program_sees(world: DockerWorld) -> None:
     asked = Container(
         hostname="front",
         domain="shop.example",
-        hosts={"elsewhere": "192.0.2.7"},
+        extra_hosts={"elsewhere": "192.0.2.7"},
         dns_search=("corp.example",),
         dns_options=("ndots:3",),
         tmpfs={"/scratch": "size=1048576"},
@@ -122,14 +122,14 @@ async def test_without_a_network(world: DockerWorld) -> None:
 
 
 async def test_a_terminal_and_an_open_input(world: DockerWorld) -> None:
-    asked = Container(terminal=True, stdin=True)
+    asked = Container(tty=True, stdin=True)
     said = await _said(world, container=asked, command=("sh", "-c", "test -t 1 && echo terminal; printf open"))
     assert said == ["terminal", "open"]
 
 
 async def test_the_signal_and_the_time_that_it_wants(world: DockerWorld) -> None:
     program = "trap 'echo interrupted; exit 5' INT; trap '' TERM; echo ready; while :; do sleep 0.05; done"
-    asked = Container(stop_signal="SIGINT", stop_s=60)
+    asked = Container(stop_signal="SIGINT", stop_grace_period_s=60)
     name = spec_of(world, "patient").name
     await world.provider.deploy(spec_of(world, "patient", container=asked, command=("sh", "-c", program)))
     await eventually(lambda: _has_said(world, name, "ready"), "it is ready")

@@ -16,7 +16,7 @@ import psutil
 import pytest
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.errors import NoRoom
+from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.source import GitSource
@@ -96,7 +96,7 @@ async def test_a_pool_that_an_interface_takes_has_no_room(world: DockerWorld, in
     provider = DockerProvider(
         info, Connection(world.url), owner=world.owner, secrets=PlainSecrets(), network_pool=str(pool)
     )
-    with _interface(interface(), pool), pytest.raises(NoRoom, match=str(pool)) as refused:
+    with _interface(interface(), pool), pytest.raises(InsufficientCapacity, match=str(pool)) as refused:
         await provider.deploy(spec_of(world))
     await provider.aclose()
     assert "docker.network_pool" in refused.value.hint
@@ -115,7 +115,7 @@ async def test_the_interfaces_here_are_nothing_to_an_engine_elsewhere(world: Doc
 
 
 async def test_a_network_for_many(world: DockerWorld) -> None:
-    await world.provider.deploy(spec_of(world, room=100))
+    await world.provider.deploy(spec_of(world, network_size=100))
     assert _subnet(world).prefixlen == 24
     await world.restarted().network(world.app, room=1000)
     assert _subnet(world).prefixlen == 24, "a network can't grow"
@@ -127,7 +127,7 @@ async def test_a_network_that_is_full_says_how_to_get_a_larger_one(world: Docker
     world.client.create_network(world.names.network(world.app), ipam=ipam, labels={OWNER: world.owner})
     await world.provider.deploy(spec_of(world))
     another = spec_of(world, component="api")
-    with pytest.raises(NoRoom) as refused:
+    with pytest.raises(InsufficientCapacity) as refused:
         await world.provider.deploy(another)
     assert "outgrown its network" in refused.value.message
     assert "iarnet stop" in refused.value.hint
@@ -165,7 +165,7 @@ async def test_the_node_keeps_the_addresses_of_what_is_served(world: DockerWorld
     await provider.network(world.app)
     given = await provider.network(world.app, 1)
     where = {"app": world.app, "provider_id": provider.info.id, **dict(given)}
-    served = Service(component="db", port=5432, protocol="tcp", slot=1, **where)
+    served = Service(component="db", port=5432, protocol="tcp", address_index=1, **where)
     await store.traffic.serve(world.app, provider.info.id, [served])
 
     further = world.names.network(world.app, 1)
@@ -209,7 +209,7 @@ async def test_the_address_of_a_network_is_this_machines(world: DockerWorld) -> 
     assert network.address in addresses
     listening = await asyncio.start_server(lambda _, writer: writer.close(), network.address, 0)
     port = listening.sockets[0].getsockname()[1]
-    made = await world.provider.deploy(spec_of(world, hosts={"api": 0}))
+    made = await world.provider.deploy(spec_of(world, gateway_hosts={"api": 0}))
     async with listening:
         run = world.client.exec_create(made.id, ["nc", "-w", "5", "api", str(port)])
         await asyncio.to_thread(world.client.exec_start, run["Id"])

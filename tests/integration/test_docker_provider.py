@@ -17,8 +17,8 @@ from iarnet.errors import (
     Conflict,
     ImageUnavailable,
     InstanceFailed,
+    InsufficientCapacity,
     InvalidInput,
-    NoRoom,
     NotFound,
     ProviderRefused,
     ProviderUnavailable,
@@ -154,7 +154,7 @@ async def test_where_an_image_without_programs_listens_is_seen_from_here(world: 
 async def test_a_used_up_pool(world: DockerWorld) -> None:
     world.client.create_network("filler", ipam=_ipam("10.213.0.0/26"), labels={OWNER: world.owner})
     full = _provider(world, network_pool="10.213.0.0/26")
-    with pytest.raises(NoRoom, match=r"10\.213\.0\.0/26"):
+    with pytest.raises(InsufficientCapacity, match=r"10\.213\.0\.0/26"):
         await full.deploy(spec_of(world))
     next_one = _provider(world, network_pool="10.213.0.0/25")
     made = await next_one.deploy(spec_of(world))

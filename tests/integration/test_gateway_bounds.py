@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.models.component import Ejection, HealthCheck, Limits
+from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
 from iarnet.models.traffic import Breaker
 from tests.integration.gateway_world import (
     WITHIN_S,
@@ -33,7 +33,7 @@ async def eventually_told(world: GatewayWorld, expected: Breaker) -> None:
 
 
 async def test_more_requests_than_allowed_are_turned_away_and_that_is_told(world: GatewayWorld) -> None:
-    service = world.service(limits=Limits(requests=2))
+    service = world.service(limits=CircuitBreakerLimits(requests=2))
     await world.serve(service)
     replica = await world.replica()
     await eventually_told(world, Breaker(service=service.name))
@@ -50,7 +50,7 @@ async def test_more_requests_than_allowed_are_turned_away_and_that_is_told(world
 
 
 async def test_more_connections_than_allowed_are_closed(world: GatewayWorld) -> None:
-    service = world.service(protocol="tcp", limits=Limits(connections=1))
+    service = world.service(protocol="tcp", limits=CircuitBreakerLimits(connections=1))
     await world.serve(service)
     await world.replica()
     _, first = await asyncio.open_connection("127.0.0.1", world.port)
@@ -67,7 +67,7 @@ async def test_one_that_fails_in_a_row_gets_nothing_for_a_while(
     world: GatewayWorld, health: HealthCheck | None
 ) -> None:
     """Also when it answers its check."""
-    await world.serve(world.service(ejection=Ejection(after=3, for_s=1.5), health=health))
+    await world.serve(world.service(ejection=OutlierDetection(after=3, for_s=1.5), health=health))
     first, second = await world.replica(), await world.replica(1)
     first.ill = True
     await eventually_ejected(world, first)
@@ -87,7 +87,7 @@ async def test_one_that_fails_in_a_row_gets_nothing_for_a_while(
 
 
 async def test_the_last_one_is_never_ejected(world: GatewayWorld) -> None:
-    await world.serve(world.service(ejection=Ejection(after=1, for_s=60)))
+    await world.serve(world.service(ejection=OutlierDetection(after=1, for_s=60)))
     replica = await world.replica()
     replica.ill = True
     answers = Counter([await ask(f"{world.url}/ill") for _ in range(20)])

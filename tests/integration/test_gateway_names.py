@@ -182,7 +182,7 @@ async def test_what_happens_to_one_name_touches_no_connection_of_another(named: 
     socket = await named.websocket()
     await named.add(OTHER)
     assert (await named.https(OTHER)).status_code == 200
-    await named.world.store.domains.put(Domain(host=SHOP, app="shop", component="api", plain=True))
+    await named.world.store.domains.put(Domain(host=SHOP, app="shop", component="api", allow_http=True))
     await named.world.store.domains.delete(OTHER)
     await named.world.gateway.refresh("shop")
     assert (await named.http(OTHER)).status_code == 404
@@ -222,7 +222,7 @@ async def test_a_challenge_is_answered_before_anything_else(named: Named) -> Non
 
 async def test_a_name_may_be_for_http_too_or_alone(named: Named) -> None:
     replica = await named.world.replica()
-    await named.add(plain=True)
+    await named.add(allow_http=True)
     await named.add(OTHER, certified=False, certificate="none")
     assert (await named.http()).text == (await named.https()).text == (await named.http(OTHER)).text == replica.name
     with pytest.raises((ssl.SSLError, ConnectionError)):
@@ -254,7 +254,7 @@ async def test_a_wildcard_is_for_all_that_have_no_domain_of_their_own(named: Nam
 
 
 async def test_an_app_that_does_not_run_is_told_from_a_name_that_nobody_has(named: Named) -> None:
-    await named.add(plain=True)
+    await named.add(allow_http=True)
     await named.world.replica()
     assert (await named.http()).status_code == 200
     await named.world.gateway.serve("shop", "local", [])
@@ -392,12 +392,12 @@ async def test_a_port_that_is_held_is_named_and_opened_once_it_is_free(
     port = named.world.names.https
     holder = await asyncio.start_server(lambda *_: None, "127.0.0.1", port)
     with pytest.raises(GatewayRefused, match=f"Port {port}") as refusal:
-        await named.add(plain=True)
+        await named.add(allow_http=True)
     assert refusal.value.where == "gateway.https_port"
     assert "gateway.https_port" in refusal.value.hint
     assert list(await named.world.gateway.unopened()) == [port]
     assert (await named.http()).text == replica.name, "the rest goes on"
-    await named.add(OTHER, plain=True)
+    await named.add(OTHER, allow_http=True)
     assert (await named.http(OTHER)).text == replica.name, "and is not told again what is known"
     holder.close()
     await holder.wait_closed()
@@ -412,7 +412,7 @@ async def test_a_port_that_is_held_is_named_and_opened_once_it_is_free(
 async def test_a_port_lost_while_both_were_away_is_no_reason_to_refuse_a_route(named: Named) -> None:
     world = named.world
     replica = await world.replica()
-    await named.add(plain=True)
+    await named.add(allow_http=True)
     await world.node_ends()
     await local.stop(world.where)
     holder = await asyncio.start_server(lambda *_: None, "127.0.0.1", world.names.http)
@@ -435,11 +435,11 @@ async def test_a_name_that_envoy_refuses_keeps_nothing_from_the_others(named: Na
     """Also after both were away; and it is answered once that is mended."""
     world = named.world
     replica = await world.replica()
-    await named.add(plain=True)
+    await named.add(allow_http=True)
     await world.store.apps.create("other", GIT)
     await world.store.traffic.serve("other", PROVIDER, [world.service(app="other", port=free_port())])
     for host in ("a.example.org", "b.example.org"):
-        await named.add(host, app="other", plain=True)
+        await named.add(host, app="other", allow_http=True)
     await world.node_ends()
     await local.stop(world.where)
     to, refused = (Backend(component="api"),), {"not\na name": "x"}
@@ -490,7 +490,7 @@ async def test_away_from_home_only_names_of_what_is_served_there_are_answered(na
     named.world.home = False
     await named.world.node_begins()
     await named.world.gateway.serve("shop", "local", [])
-    await named.add(plain=True)
+    await named.add(allow_http=True)
     with pytest.raises(httpx.ConnectError):
         await named.http()
     await named.world.serve()

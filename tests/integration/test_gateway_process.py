@@ -10,7 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.envoy.config import access_log
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import Admin
@@ -117,7 +117,7 @@ async def test_a_place_may_be_deeper_than_a_socket_can_be(tmp_path: Path) -> Non
     finally:
         await local.stop(deep)
     deep.sockets.chmod(0o755)
-    with pytest.raises(Missing, match="only this user"):
+    with pytest.raises(PrerequisiteMissing, match="only this user"):
         place(deep.directory)
     deep.admin.unlink(missing_ok=True)
     deep.sockets.rmdir()
@@ -127,8 +127,8 @@ async def test_a_program_that_ends_is_missing_with_its_last_words(where: Place, 
     program = tmp_path / "envoy"
     program.write_text("#!/bin/sh\necho no such option >&2\nexit 3\n")
     program.chmod(0o755)
-    with pytest.raises(Missing, match="exit code 3") as missing:
+    with pytest.raises(PrerequisiteMissing, match="exit code 3") as missing:
         await local.start(where, binary=str(program))
     assert missing.value.log[-1] == "no such option"
-    with pytest.raises(Missing, match="no Envoy program"):
+    with pytest.raises(PrerequisiteMissing, match="no Envoy program"):
         await local.start(where, binary=str(tmp_path / "nothing"))

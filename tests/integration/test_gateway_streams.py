@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.gateway.envoy import endpoint_waits
-from iarnet.models.component import Ejection
+from iarnet.models.component import OutlierDetection
 from tests.integration.gateway_world import (
     WITHIN_S,
     GatewayWorld,
@@ -43,9 +43,9 @@ async def answers_alone(world: GatewayWorld, replica: Replica) -> bool:
     return not any(load.healthy for load in others) and {await ask(world.url) for _ in range(5)} == {replica.name}
 
 
-@pytest.mark.parametrize("ejection", [None, Ejection(after=3)])
+@pytest.mark.parametrize("ejection", [None, OutlierDetection(after=3)])
 async def test_one_that_ends_its_streams_is_not_taken_for_dead(
-    world: GatewayWorld, ejection: Ejection | None
+    world: GatewayWorld, ejection: OutlierDetection | None
 ) -> None:
     """Beside one that drains it is the only one that requests can go to."""
     await world.serve(world.service(ejection=ejection))

@@ -73,14 +73,14 @@ async def test_what_is_in_a_commit_is_known_once_it_is_analysed(
     recording = Recording(store, always("here"), "localhost", clock, unnamed)
     analyzing = Analyzing(store, BuiltIn(sources, analyze))
     run, newest = ActivityEnvironment().run, AnalyzeRequest(app=APP)
-    assert await run(recording.analysed_commit, newest) == ""
+    assert await run(recording.get_analyzed_commit, newest) == ""
     commit = await sources.resolve(git)
     await store.facts.save_source(await sources.fetch(APP, git, commit))
-    assert await run(recording.analysed_commit, newest) == ""
+    assert await run(recording.get_analyzed_commit, newest) == ""
     await run(analyzing.analyze_source, newest)
-    assert await run(recording.analysed_commit, newest) == commit
-    assert await run(recording.analysed_commit, AnalyzeRequest(app=APP, commit=commit)) == commit
-    assert await run(recording.analysed_commit, AnalyzeRequest(app=APP, commit="0" * 40)) == ""
+    assert await run(recording.get_analyzed_commit, newest) == commit
+    assert await run(recording.get_analyzed_commit, AnalyzeRequest(app=APP, commit=commit)) == commit
+    assert await run(recording.get_analyzed_commit, AnalyzeRequest(app=APP, commit="0" * 40)) == ""
 
 
 async def test_what_an_older_version_has_said_is_found_out_again(
@@ -90,10 +90,10 @@ async def test_what_an_older_version_has_said_is_found_out_again(
     await store.apps.create(APP, git)
     source = await sources.fetch(APP, git, await sources.resolve(git))
     await store.facts.save_source(source)
-    await store.facts.save_analysis(APP, Analysis(tree=source.part, edition="older"))
+    await store.facts.save_analysis(APP, Analysis(tree=source.part, analyzer_digest="older"))
     recording = Recording(store, always("here"), "localhost", clock, unnamed)
     run, newest = ActivityEnvironment().run, AnalyzeRequest(app=APP)
-    assert await run(recording.analysed_commit, newest) == ""
+    assert await run(recording.get_analyzed_commit, newest) == ""
     found = await run(Analyzing(store, BuiltIn(sources, analyze)).analyze_source, newest)
     assert (found.components, found.cached) == (("web",), False)
-    assert await run(recording.analysed_commit, newest) == source.commit
+    assert await run(recording.get_analyzed_commit, newest) == source.commit

@@ -85,7 +85,7 @@ class Recorder:
         domain = {"app": app, "component": "web"}
         self.running.api("POST", domains, domain | {"host": host, "certificate": "acme"}).raise_for_status()
         await asyncio.to_thread(until, lambda: self._events(app, "certificate.failed"), f"{host} is refused")
-        self.running.api("PUT", f"{domains}/{host}", domain | {"certificate": "own"}).raise_for_status()
+        self.running.api("PUT", f"{domains}/{host}", domain | {"certificate": "internal"}).raise_for_status()
         await asyncio.to_thread(until, lambda: self._events(app, "certificate.issued"), f"{host} has one")
         self.running.api("DELETE", f"{domains}/{host}").raise_for_status()
         await self.client.get_workflow_handle(f"certificate.{host}").result()
@@ -114,7 +114,7 @@ async def record(recorder: Recorder) -> None:
     await run("AnalyzeApp-good", "AnalyzeApp", "analyze.orchard.1", app)
     await run("PlanChange-good", "PlanChange", "plan.orchard.1", app)
     await run("PlanChange-failed", "PlanChange", "plan.orchard.2", app | {"revision": 9})
-    await run("SelectProviders-failed", "SelectProviders", "select.orchard.1", app)
+    await run("SelectProviders-failed", "SelectProviders", "select.nobody.1", {"app": "nobody"})
 
     recorder.commit(SILENT)
     await run("DeployApp-cancelled", "DeployApp", "change.orchard", app, cancel_at="web")

@@ -179,12 +179,12 @@ class World:
         return Activities(
             anywhere=[
                 recording.begin_change,
-                recording.analysed_commit,
+                recording.get_analyzed_commit,
                 recording.finish_change,
                 planning.prepare_change,
                 watching.ensure_watch,
-                watching.tell_watch,
-                watching.change_is_open,
+                watching.signal_health_watch,
+                watching.is_change_running,
             ],
             here=[
                 deploying.pull_image,
@@ -192,7 +192,7 @@ class World:
                 deploying.await_instance,
                 deploying.remove_instance,
                 deploying.release_provider,
-                Batching(deploying, self.secrets).carry_out_batch,
+                Batching(deploying, self.secrets).execute_batch,
             ],
             watches=[watching.follow_provider],
             builds=[Building(store, AbsentBuilder()).build_image],

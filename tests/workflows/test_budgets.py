@@ -2,14 +2,14 @@
 
 import pytest
 
-from iarnet.models.activity_io import Restarts
+from iarnet.models.activity_io import RestartHistory
 from workflows.runtime.restart_budget import Budgets
 
 NOW = 1_800_000_000.0
 
 
 def spent(since: float) -> Budgets:
-    budgets = Budgets([Restarts(instance="web", times=(since,) * 5)])
+    budgets = Budgets([RestartHistory(instance="web", times=(since,) * 5)])
     assert budgets.take("web", NOW) is None
     budgets.give_up("web")
     return budgets

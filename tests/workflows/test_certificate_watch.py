@@ -21,7 +21,7 @@ from iarnet.certificates.base import Pair, Prove
 from iarnet.certificates.internal_ca import OwnAuthority
 from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLimited
 from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import Upkeep
+from iarnet.models.activity_io import CertificateStatus
 from iarnet.models.domains import Certificate, Challenge, Domain
 from iarnet.models.source import GitSource
 from iarnet.secrets.sealed import SealedSecrets
@@ -72,7 +72,7 @@ class World:
         self.led = Led()
         self.own = OwnAuthority(self.secrets, NODE, clock, [HOST])
         self.acme = Played(self.sign)
-        issuers = {"own": self.own, "acme": self.acme}
+        issuers = {"internal": self.own, "acme": self.acme}
         self.carrier = always(NODE)
         self.certifying = Certifying(store, self.secrets, self.led, issuers, clock)
 
@@ -164,10 +164,10 @@ async def _world(tmp_path: Path, client: Client) -> AsyncIterator[World]:
 async def working(world: World) -> AsyncIterator[None]:
     certifying = world.certifying
     anywhere = [
-        certifying.look_at_domain,
-        certifying.note_problem,
-        certifying.forget_keys,
-        Placing(lambda app: world.carrier(app)).this_node,
+        certifying.get_certificate_status,
+        certifying.set_domain_error,
+        certifying.delete_certificate_keys,
+        Placing(lambda app: world.carrier(app)).select_node,
     ]
     failures = FailureInterceptor(world.secrets)
     async with (
@@ -190,7 +190,7 @@ async def working(world: World) -> AsyncIterator[None]:
 
 
 async def test_a_domain_has_a_certificate_until_it_goes(world: World) -> None:
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     got = await world.certificate()
     assert await world.keys() == [got.key]
@@ -205,7 +205,7 @@ async def test_a_domain_has_a_certificate_until_it_goes(world: World) -> None:
 
 
 async def test_it_is_renewed_when_two_thirds_of_its_time_are_over(world: World) -> None:
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     first = await world.certificate()
     await until(world.pauses)
@@ -222,10 +222,10 @@ async def test_it_is_renewed_when_two_thirds_of_its_time_are_over(world: World) 
 
 
 async def test_two_thirds_are_of_its_whole_time(world: World) -> None:
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     got = await world.certificate()
-    upkeep: Upkeep = await ActivityEnvironment().run(world.certifying.look_at_domain, HOST)
+    upkeep: CertificateStatus = await ActivityEnvironment().run(world.certifying.get_certificate_status, HOST)
     assert upkeep.renew_at
     assert (upkeep.renew_at - got.not_before) / (got.not_after - got.not_before) == pytest.approx(2 / 3)
     assert upkeep.expires_at == got.not_after
@@ -263,7 +263,7 @@ async def test_a_refusal_is_written_down_once_and_tried_again_when_told(world: W
 async def test_an_authority_with_limits_is_left_alone(world: World) -> None:
     async def limit() -> Pair:
         limited = RateLimited("example.com says: too many")
-        limited.again_in_s = 12_345
+        limited.retry_after_s = 12_345
         raise limited
 
     world.acme.act = limit
@@ -274,7 +274,7 @@ async def test_an_authority_with_limits_is_left_alone(world: World) -> None:
 
 
 async def test_what_it_has_goes_on_while_another_can_not_be_had(world: World) -> None:
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     first = await world.certificate()
 
@@ -302,7 +302,7 @@ async def test_one_that_a_person_has_given_meanwhile_is_not_replaced(world: Worl
     await watch_certificate(world.client, HOST)
     await asyncio.wait_for(began.wait(), WITHIN_S)
     mine = (await world.sign()).certificate
-    await world.add("given")
+    await world.add("uploaded")
     await world.store.domains.put_certificate(mine)
     await world.tell()
     go.set()
@@ -312,7 +312,7 @@ async def test_one_that_a_person_has_given_meanwhile_is_not_replaced(world: Worl
 
 
 async def test_a_given_one_that_has_expired_is_told(world: World) -> None:
-    await world.add("given")
+    await world.add("uploaded")
     old = (await world.sign()).certificate
     await world.store.domains.put_certificate(old.model_copy(update={"not_after": clock() - timedelta(days=1)}))
     await watch_certificate(world.client, HOST)
@@ -321,7 +321,7 @@ async def test_a_given_one_that_has_expired_is_told(world: World) -> None:
 
 async def test_a_gateway_that_is_away_does_not_cost_another_certificate(world: World) -> None:
     world.led.broken = True
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     assert await world.problem() == "Envoy is away"
     await until(world.pauses)
@@ -336,7 +336,7 @@ async def test_a_domain_without_certificate_has_no_watch(world: World) -> None:
     await world.add("none")
     await watch_certificate(world.client, HOST)
     await asyncio.wait_for(world.watch.result(), WITHIN_S)
-    await world.add("own")
+    await world.add("internal")
     await world.tell()
     await world.certificate()
 
@@ -371,7 +371,7 @@ async def test_a_node_that_can_not_be_found_is_a_failure_like_others(world: Worl
         raise NotFound("No node is there.")
 
     found, world.carrier = world.carrier, nobody
-    await world.add("own")
+    await world.add("internal")
     await watch_certificate(world.client, HOST)
     assert await world.problem() == "No node is there."
     await until(world.pauses)

@@ -13,7 +13,7 @@ from temporalio.exceptions import ApplicationError, CancelledError
 from temporalio.worker import Worker
 
 from activities.options import QUEUE, TASK, node_queue
-from iarnet.models.activity_io import Effect, Hold, Outcome, Prepare
+from iarnet.models.activity_io import FinishInput, Hold, OperationInput, PrepareInput
 from iarnet.models.image import BuildResult
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation, Plan
@@ -21,7 +21,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
-    Begin,
+    BeginInput,
     ChangeRequest,
     ChangeResult,
     Deployment,
@@ -48,7 +48,7 @@ class World:
         self.reached = asyncio.Event()
         self.go = asyncio.Event()
         self.done: list[str] = []
-        self.outcome: Outcome | None = None
+        self.outcome: FinishInput | None = None
 
     async def _do(self, name: str) -> None:
         if name == self._held:
@@ -59,7 +59,7 @@ class World:
             raise ApplicationError("it broke", type="InstanceExited", non_retryable=True)
 
     @activity.defn
-    async def begin_change(self, begin: Begin) -> Deployment:
+    async def begin_change(self, begin: BeginInput) -> Deployment:
         await self._do("begin")
         fields = begin.model_dump(exclude={"git", "node", "request"})
         return Deployment(id=f"{begin.app}.1", number=1, epoch=1, node=NODE, started_at=datetime.now(UTC), **fields)
@@ -75,7 +75,7 @@ class World:
         return AnalyzeResult(app=request.app, tree="t", components=("web",), edges=0, cached=True)
 
     @activity.defn
-    async def prepare_change(self, prepare: Prepare) -> Plan | None:
+    async def prepare_change(self, prepare: PrepareInput) -> Plan | None:
         if activity.info().is_local:
             if self._at_hand:
                 raise self._at_hand
@@ -87,7 +87,7 @@ class World:
         return Plan(app=prepare.request.app, revision=1, cause="deploy", operations=steps)
 
     @activity.defn
-    async def analysed_commit(self, request: AnalyzeRequest) -> str:
+    async def get_analyzed_commit(self, request: AnalyzeRequest) -> str:
         return ""
 
     @activity.defn
@@ -95,25 +95,25 @@ class World:
         await self._do("watch")
 
     @activity.defn
-    async def tell_watch(self, app: str, hold: Hold | None) -> None:
+    async def signal_health_watch(self, app: str, hold: Hold | None) -> None:
         pass
 
     @activity.defn
-    async def build_image(self, effect: Effect) -> BuildResult:
+    async def build_image(self, effect: OperationInput) -> BuildResult:
         await self._do("build")
         return BuildResult(image="i", digest="d", cached=False, duration_s=0)
 
     @activity.defn
-    async def deploy_instance(self, effect: Effect) -> Instance:
+    async def deploy_instance(self, effect: OperationInput) -> Instance:
         await self._do("deploy")
         return Instance(name="web", app="shop", component="web", provider_id="memory", spec_hash="h", state="running")
 
     @activity.defn
-    async def remove_instance(self, effect: Effect) -> None:
+    async def remove_instance(self, effect: OperationInput) -> None:
         await self._do("remove")
 
     @activity.defn
-    async def finish_change(self, outcome: Outcome) -> ChangeResult:
+    async def finish_change(self, outcome: FinishInput) -> ChangeResult:
         await self._do("finish")
         self.outcome = outcome
         return ChangeResult(app="shop", deployment_id=outcome.deployment.id, revision=1, status=outcome.status)
@@ -243,10 +243,12 @@ async def test_a_plan_that_may_come_off_another_time_is_left_to_an_activity(clie
 
 
 async def test_a_plan_that_can_not_be_made_is_not_tried_again(client: Client) -> None:
-    world = World(at_hand=ApplicationError("no provider has so much memory", type="NoRoom", non_retryable=True))
+    world = World(
+        at_hand=ApplicationError("no provider has so much memory", type="InsufficientCapacity", non_retryable=True)
+    )
     async with deploying(client, world) as handle:
         with pytest.raises(WorkflowFailureError) as failed:
             await handle.result()
     assert isinstance(failed.value.cause, ApplicationError)
-    assert failed.value.cause.type == "NoRoom"
+    assert failed.value.cause.type == "InsufficientCapacity"
     assert world.done == ["begin", "import", "analyse", "finish"]

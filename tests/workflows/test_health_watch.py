@@ -13,7 +13,14 @@ from temporalio.exceptions import ApplicationError
 from temporalio.worker import Worker
 
 from activities.options import QUEUE, node_queue
-from iarnet.models.activity_io import Batch, HealthWatchState, Hold, Mend, Mended, Restarts
+from iarnet.models.activity_io import (
+    HealthWatchState,
+    Hold,
+    ProviderEventBatch,
+    RestartHistory,
+    RestartInput,
+    RestartResult,
+)
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
@@ -22,7 +29,7 @@ from workers.registry import WORKFLOWS
 from workers.sandbox import runner
 from workflows.runtime.interceptor import RunInterceptor
 
-Play = Callable[[Mend], Awaitable[Mended]]
+Play = Callable[[RestartInput], Awaitable[RestartResult]]
 NODE = "here"
 
 
@@ -44,31 +51,31 @@ class World:
             raise ApplicationError("no such thing", type="NotFound", non_retryable=True)
 
     @activity.defn
-    async def home_of(self, provider_id: str) -> str:
-        self._may_refuse("home_of")
+    async def get_home_node(self, provider_id: str) -> str:
+        self._may_refuse("get_home_node")
         return NODE
 
     @activity.defn
-    async def targets(self, app: str, component: str) -> list[Mend]:
+    async def list_restart_targets(self, app: str, component: str) -> list[RestartInput]:
         """Two replicas each of `web` and `api`."""
         names = [(name, f"shop-{name}-{replica}") for replica in (0, 1) for name in ("web", "api")]
         return [
-            Mend(app=app, component=name, instance=instance, provider_id="memory", reason="asked")
+            RestartInput(app=app, component=name, instance=instance, provider_id="memory", reason="requested")
             for name, instance in names
         ]
 
     @activity.defn
-    async def mend_instance(self, mend: Mend) -> Mended:
+    async def restart_instance(self, mend: RestartInput) -> RestartResult:
         self.mended.append(mend.instance)
         return await self._mend(mend)
 
     @activity.defn
-    async def give_up(self, mend: Mend) -> None:
+    async def mark_degraded(self, mend: RestartInput) -> None:
         self.given_up.append(mend.instance)
-        self._may_refuse("give_up")
+        self._may_refuse("mark_degraded")
 
     @activity.defn
-    async def recovered(self, name: str) -> None:
+    async def mark_recovered(self, name: str) -> None:
         self.recovered_apps.append(name)
 
     @activity.defn
@@ -78,17 +85,17 @@ class World:
         return True
 
     @activity.defn
-    async def change_is_open(self, app: str, run_id: str) -> bool:
+    async def is_change_running(self, app: str, run_id: str) -> bool:
         return True
 
 
-async def well(mend: Mend) -> Mended:
-    return Mended(outcome="restarted")
+async def well(mend: RestartInput) -> RestartResult:
+    return RestartResult(outcome="restarted")
 
 
 @asynccontextmanager
 async def watched(
-    client: Client, world: World, restarts: tuple[Restarts, ...] = ()
+    client: Client, world: World, restarts: tuple[RestartHistory, ...] = ()
 ) -> AsyncIterator[WorkflowHandle[Any, Any]]:
     named = (getattr(world, name) for name in dir(World))
     activities = [method for method in named if hasattr(method, "__temporal_activity_definition")]
@@ -115,7 +122,7 @@ async def watched(
         assert (await handle.describe()).status == WorkflowExecutionStatus.COMPLETED
 
 
-def died(*components: str, status: Any = None) -> Batch:
+def died(*components: str, status: Any = None) -> ProviderEventBatch:
     events = tuple(
         ProviderEvent(
             provider_id="memory",
@@ -126,7 +133,7 @@ def died(*components: str, status: Any = None) -> Batch:
         )
         for name in components
     )
-    return Batch(provider_id="memory", cursor=1, events=events, status=status)
+    return ProviderEventBatch(provider_id="memory", cursor=1, events=events, status=status)
 
 
 async def until(condition: Callable[[], bool]) -> None:
@@ -136,15 +143,15 @@ async def until(condition: Callable[[], bool]) -> None:
 async def test_a_restart_that_can_not_even_be_tried_is_tried_again(client: Client) -> None:
     tries: list[str] = []
 
-    async def at_first_unreachable(mend: Mend) -> Mended:
+    async def at_first_unreachable(mend: RestartInput) -> RestartResult:
         tries.append(mend.instance)
         if tries.count("shop-web") == 1 and mend.instance == "shop-web":
             raise ApplicationError("it does not answer", type="ProviderUnavailable", non_retryable=True)
-        return Mended(outcome="restarted")
+        return RestartResult(outcome="restarted")
 
     world = World(at_first_unreachable)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         await until(lambda: sorted(world.mended) == ["shop-api", "shop-web", "shop-web"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert {r.instance: len(r.times) for r in state.restarts} == {"shop-web": 2, "shop-api": 1}
@@ -153,16 +160,16 @@ async def test_a_restart_that_can_not_even_be_tried_is_tried_again(client: Clien
 async def test_a_death_while_it_is_mended_is_looked_at_afterwards(client: Client) -> None:
     go = asyncio.Event()
 
-    async def slow(mend: Mend) -> Mended:
+    async def slow(mend: RestartInput) -> RestartResult:
         await go.wait()
-        return Mended(outcome="restarted")
+        return RestartResult(outcome="restarted")
 
     world = World(slow)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: world.mended == ["shop-web"])
-        await handle.signal("observed", died("web"))
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
+        await handle.signal("provider_events", died("web"))
         go.set()
         await until(lambda: world.mended == ["shop-web", "shop-web"])
 
@@ -171,7 +178,7 @@ async def test_a_change_holds_what_it_touches_and_nothing_else(client: Client) -
     world = World(well)
     async with watched(client, world) as handle:
         await handle.signal("hold", Hold(run_id="r", components=("web",)))
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         await until(lambda: world.mended == ["shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [e.instance.component for e in state.pending] == ["web"]
@@ -197,35 +204,35 @@ async def test_once_a_change_has_ended_nothing_is_left_that_would_wake_it(client
 async def test_a_change_that_can_not_be_started_is_asked_for_again(client: Client) -> None:
     world = World(well, start_change=1)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died(status="unreachable"))
+        await handle.signal("provider_events", died(status="unreachable"))
         await until(lambda: world.changes == ["migrate"])
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: world.mended == ["shop-web"])
         assert world.changes == ["migrate"], "after a pause"
         await until(lambda: world.changes == ["migrate", "migrate"])
 
 
 async def test_a_restart_that_nobody_can_be_found_for_counts(client: Client) -> None:
-    world = World(well, home_of=1)
+    world = World(well, get_home_node=1)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: world.mended == ["shop-web"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [len(r.times) for r in state.restarts] == [2]
 
 
-def spent(*components: str, ago_s: float = 0) -> tuple[Restarts, ...]:
+def spent(*components: str, ago_s: float = 0) -> tuple[RestartHistory, ...]:
     """The budgets of these, all of it that long ago."""
-    return tuple(Restarts(instance=f"shop-{name}", times=(time.time() - ago_s,) * 5) for name in components)
+    return tuple(RestartHistory(instance=f"shop-{name}", times=(time.time() - ago_s,) * 5) for name in components)
 
 
 async def test_giving_up_is_told_when_it_can_be(client: Client) -> None:
-    world = World(well, give_up=1)
+    world = World(well, mark_degraded=1)
     async with watched(client, world, spent("web", ago_s=500)) as handle:
         for count in (1, 2):
-            await handle.signal("observed", died("web"))
+            await handle.signal("provider_events", died("web"))
             await until(lambda count=count: len(world.given_up) == count)  # type: ignore[misc]
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         await until(lambda: world.mended == ["shop-api"])
     assert len(world.given_up) == 2
 
@@ -237,18 +244,18 @@ class Lacking:
         self.there = False
         self._runs = False
 
-    async def __call__(self, mend: Mend) -> Mended:
+    async def __call__(self, mend: RestartInput) -> RestartResult:
         if self._runs:
-            return Mended(outcome="ignored")
+            return RestartResult(outcome="ignored")
         self._runs = self.there
-        return Mended(outcome="restarted" if self._runs else "failed")
+        return RestartResult(outcome="restarted" if self._runs else "failed")
 
 
 async def test_what_keeps_failing_comes_back_with_what_it_needs(client: Client) -> None:
     lacking = Lacking()
     world = World(lacking)
     async with watched(client, world, spent("web", "api")) as handle:
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         await until(lambda: world.mended.count("shop-web") > 2 and world.mended.count("shop-api") > 2)
         assert sorted(world.given_up) == ["shop-api", "shop-web"], "said once"
         assert world.recovered_apps == []
@@ -261,7 +268,7 @@ async def test_what_keeps_failing_comes_back_with_what_it_needs(client: Client) 
 async def test_what_comes_up_and_ends_again_is_not_well(client: Client) -> None:
     world = World(well)
     async with watched(client, world, spent("web")) as handle:
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: len(world.mended) > 2)
     assert (world.given_up, world.recovered_apps) == (["shop-web"], [])
 
@@ -269,7 +276,7 @@ async def test_what_comes_up_and_ends_again_is_not_well(client: Client) -> None:
 async def test_a_change_gives_what_keeps_failing_another_chance(client: Client) -> None:
     world = World(well)
     async with watched(client, world, spent("web", ago_s=500)) as handle:
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: world.given_up == ["shop-web"])
         await handle.signal("hold", Hold(run_id="r", components=("web",)))
         await handle.signal("hold", Hold(run_id="r", release=True))
@@ -279,7 +286,7 @@ async def test_a_change_gives_what_keeps_failing_another_chance(client: Client) 
 async def test_a_new_run_goes_on_with_what_keeps_failing(ageing: Client) -> None:
     world = World(Lacking())
     async with watched(ageing, world, spent("web")) as handle:
-        await handle.signal("observed", died("web"))
+        await handle.signal("provider_events", died("web"))
         await until(lambda: len(world.mended) > 1)
         assert (await handle.describe()).run_id != handle.result_run_id
     assert world.given_up == ["shop-web"]
@@ -292,9 +299,9 @@ class Stubborn:
         self._outcome = outcome
         self.heard, self.go = asyncio.Event(), asyncio.Event()
 
-    async def __call__(self, mend: Mend) -> Mended:
+    async def __call__(self, mend: RestartInput) -> RestartResult:
         if mend.component != "old":
-            return Mended(outcome="restarted")
+            return RestartResult(outcome="restarted")
         try:
             while True:
                 activity.heartbeat()
@@ -302,7 +309,7 @@ class Stubborn:
         except asyncio.CancelledError:
             self.heard.set()
             await self.go.wait()
-            return Mended(outcome=self._outcome)
+            return RestartResult(outcome=self._outcome)
 
 
 @pytest.mark.parametrize("outcome", ["restarted", "failed", "gone"])
@@ -311,12 +318,12 @@ async def test_a_change_that_begins_while_it_ends_is_watched(client: Client, out
     world = World(stubborn)
     async with watched(client, world) as handle:
         await handle.signal("hold", Hold(run_id="stop", components=("db",)))
-        await handle.signal("observed", died("old", "db"))
+        await handle.signal("provider_events", died("old", "db"))
         await until(lambda: world.mended == ["shop-old"])
         await handle.signal("end")
         await asyncio.wait_for(stubborn.heard.wait(), 30)
         await handle.signal("hold", Hold(run_id="deploy", components=("old", "web")))
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         stubborn.go.set()
         await until(lambda: world.mended == ["shop-old", "shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
@@ -332,7 +339,7 @@ async def test_a_change_that_begins_while_it_ends_may_be_undone(client: Client) 
     stubborn = Stubborn("failed")
     world = World(stubborn)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died("old"))
+        await handle.signal("provider_events", died("old"))
         await until(lambda: world.mended == ["shop-old"])
         await handle.signal("end")
         await asyncio.wait_for(stubborn.heard.wait(), 30)
@@ -345,9 +352,9 @@ async def test_a_change_that_begins_while_it_ends_may_be_undone(client: Client) 
 async def test_replicas_are_restarted_in_turn(client: Client) -> None:
     may_end = {f"shop-{name}-{replica}": asyncio.Event() for name in ("web", "api") for replica in (0, 1)}
 
-    async def slow(mend: Mend) -> Mended:
+    async def slow(mend: RestartInput) -> RestartResult:
         await may_end[mend.instance].wait()
-        return Mended(outcome="restarted")
+        return RestartResult(outcome="restarted")
 
     world = World(slow)
     async with watched(client, world) as handle:
@@ -363,8 +370,8 @@ async def test_replicas_are_restarted_in_turn(client: Client) -> None:
 
 
 async def test_after_a_replica_that_does_not_come_up_no_other_is_stopped(client: Client) -> None:
-    async def broken(mend: Mend) -> Mended:
-        return Mended(outcome="failed" if mend.component == "web" else "restarted", detail="it is broken")
+    async def broken(mend: RestartInput) -> RestartResult:
+        return RestartResult(outcome="failed" if mend.component == "web" else "restarted", detail="it is broken")
 
     world = World(broken)
     async with watched(client, world) as handle:
@@ -375,13 +382,13 @@ async def test_after_a_replica_that_does_not_come_up_no_other_is_stopped(client:
 
 
 async def test_it_ends_while_it_mends(client: Client) -> None:
-    async def never(mend: Mend) -> Mended:
+    async def never(mend: RestartInput) -> RestartResult:
         while True:
             activity.heartbeat()
             await asyncio.sleep(0.1)
 
     world = World(never)
     async with watched(client, world) as handle:
-        await handle.signal("observed", died("web", "api"))
+        await handle.signal("provider_events", died("web", "api"))
         await until(lambda: len(world.mended) == 2)
     assert world.given_up == []

@@ -12,7 +12,7 @@ from temporalio.worker import Worker
 from activities.errors import FailureInterceptor
 from activities.heartbeat import heartbeating
 from activities.options import QUEUE, watches_queue
-from iarnet.models.activity_io import Attach, Batch, ProviderWatchState
+from iarnet.models.activity_io import FollowInput, ProviderEventBatch, ProviderWatchState
 from iarnet.models.provider import ProviderInfo
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
 from tests.e2e import harness
@@ -26,14 +26,14 @@ class Node:
 
     def __init__(self, name: str, mistakes: int = 0) -> None:
         self.name = name
-        self.followed: list[Attach] = []
+        self.followed: list[FollowInput] = []
         self.told = False
         self.may_stop = asyncio.Event()
         self.may_stop.set()
         self._mistakes = mistakes
 
     @activity.defn
-    async def follow_provider(self, attach: Attach) -> None:
+    async def follow_provider(self, attach: FollowInput) -> None:
         self.followed.append(attach)
         if len(self.followed) <= self._mistakes:
             raise RuntimeError("a mistake of ours")
@@ -46,7 +46,7 @@ class Node:
 
 
 @activity.defn
-async def apps_on(provider_id: str) -> list[str]:
+async def list_provider_apps(provider_id: str) -> list[str]:
     return []
 
 
@@ -54,7 +54,9 @@ async def apps_on(provider_id: str) -> list[str]:
 async def working(client: Client, *nodes: Node) -> AsyncIterator[None]:
     failures = FailureInterceptor(SealedSecrets(MemoryRows(), b"k" * 32))
     workers = [
-        Worker(client, task_queue=QUEUE, workflows=WORKFLOWS, activities=[apps_on], workflow_runner=runner()),
+        Worker(
+            client, task_queue=QUEUE, workflows=WORKFLOWS, activities=[list_provider_apps], workflow_runner=runner()
+        ),
         *(
             Worker(
                 client,
@@ -124,7 +126,7 @@ async def test_where_it_was_followed_it_is_no_more_and_what_was_heard_is_known(c
     async with working(client, old, new):
         watch = await attached(client, "old")
         await until(lambda: len(old.followed) == 1)
-        await watch.signal("observed", Batch(provider_id="one", cursor=5, status="unreachable"))
+        await watch.signal("provider_events", ProviderEventBatch(provider_id="one", cursor=5, status="unreachable"))
         await attached(client, "new")
         await until(lambda: old.told and len(new.followed) == 1)
         assert new.followed[0].cursor == 5

@@ -29,12 +29,12 @@ class World:
         self.left: list[int] = []
 
     @activity.defn
-    async def home_of(self, provider_id: str) -> str:
+    async def get_home_node(self, provider_id: str) -> str:
         return NODE
 
     @activity.defn
     async def reconcile_provider(self, order: Reconciliation) -> ProviderReport:
-        self.left.append(order.looks)
+        self.left.append(order.max_passes)
         return ProviderReport(provider_id=order.provider_id, findings=tuple(self._seen.pop(0)))
 
 
@@ -44,7 +44,7 @@ def soon(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def report(client: Client, world: World, **order: Any) -> list[Finding]:
-    activities = [world.home_of, world.reconcile_provider]
+    activities = [world.get_home_node, world.reconcile_provider]
     plain = UnsandboxedWorkflowRunner()  # it sees how short a pause is here
     async with (
         Worker(client, task_queue=QUEUE, workflows=[Reconcile], activities=activities, workflow_runner=plain),
@@ -57,22 +57,22 @@ async def report(client: Client, world: World, **order: Any) -> list[Finding]:
 
 async def test_while_somebody_else_is_at_it_it_is_looked_at_again(client: Client) -> None:
     world = World([REMOVED, BUSY, TOLD], [BUSY], [HEALED])
-    assert await report(client, world, looks=4) == [REMOVED, HEALED]
+    assert await report(client, world, max_passes=4) == [REMOVED, HEALED]
     assert world.left == [4, 3, 2]
 
 
 async def test_not_for_ever(client: Client) -> None:
     world = World([BUSY], [TOLD])
-    assert await report(client, world, looks=2) == [TOLD]
+    assert await report(client, world, max_passes=2) == [TOLD]
     assert world.left == [2, 1]
 
 
 @pytest.mark.parametrize("seen", [[], [STUCK], [REMOVED]], ids=["well", "failed", "done"])
 async def test_what_nobody_is_at_is_looked_at_once(client: Client, seen: list[Finding]) -> None:
     world = World(seen)
-    assert await report(client, world, looks=3) == seen
+    assert await report(client, world, max_passes=3) == seen
     assert world.left == [3]
 
 
 async def test_nor_when_nothing_is_to_be_done(client: Client) -> None:
-    assert await report(client, World([BUSY]), looks=3, dry_run=True) == [BUSY]
+    assert await report(client, World([BUSY]), max_passes=3, dry_run=True) == [BUSY]

@@ -88,10 +88,10 @@ async def check_undone(world: World, app: str, broken: str, before: object) -> N
     left = {"what db may have written to its volume data"}
     if broken != "db":
         left |= {"what the job migrate may have done"} if broken != "mail" else set()
-    told = set(last.progress.not_undone)
+    told = set(last.progress.rollback_leftovers)
     assert told >= left
     assert told - left <= {"what the job migrate may have done"}, "as far as `migrate` was when `mail` failed"
-    assert last.failure.not_undone == last.progress.not_undone
+    assert last.failure.rollback_leftovers == last.progress.rollback_leftovers
     (event,) = [e for e in await world.store.facts.events(app) if e.kind == "change.rolled-back"]
     assert all(what in event.message for what in told)
 

@@ -7,13 +7,22 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from iarnet.errors import AlreadyExists
+from iarnet.errors import AlreadyExists, InvalidConfig
+
+FORMAT = "1"
+"""Version of the files in a data directory, Temporal's histories included. It is kept in the file `format`."""
 
 
 @contextmanager
 def held(directory: Path) -> Iterator[None]:
-    """Keep other nodes out of it. Raises `AlreadyExists` naming the process that has it."""
+    """Lock the data directory for this process, creating it if necessary.
+
+    Raises:
+        InvalidConfig: The directory has another format. It is left untouched.
+        AlreadyExists: Another node holds the lock.
+    """
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+    _require_format(directory)
     path = directory / "node.lock"
     with path.open("a+") as file:
         try:
@@ -38,3 +47,20 @@ def token(path: Path) -> str:
         with os.fdopen(handle, "w") as file:
             file.write(secrets.token_urlsafe(32))
     return path.read_text().strip()
+
+
+def _require_format(directory: Path) -> None:
+    """Mark a new directory with `FORMAT`, and reject one that a node used with another format."""
+    marker = directory / "format"
+    if not (directory / "node.lock").exists() and not marker.exists():
+        # The rename keeps a crash from leaving an empty marker.
+        draft = directory / f"format.{os.getpid()}"
+        draft.write_text(f"{FORMAT}\n")
+        draft.replace(marker)
+    found = marker.read_text(errors="replace").strip() if marker.exists() else "0"
+    if found != FORMAT:
+        raise InvalidConfig(
+            f"The data directory was written by an incompatible version of IARNet (format {found}, not {FORMAT}).",
+            where=str(directory),
+            hint="Nothing was changed. Choose a new directory with --data-dir, or run the version that wrote it.",
+        )

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Literal
 
 from iarnet.config.settings import Settings
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.providers.registry import LOCAL
 
 Mode = Literal["standalone", "k8s"]
@@ -22,9 +22,9 @@ def detect(mode: Literal["", "standalone", "k8s"], environ: Mapping[str, str], *
 
 
 def settled(settings: Settings, environ: Mapping[str, str]) -> Settings:
-    """With a `mode` that is no longer empty. Raises `Missing` for one that this version can't be in."""
+    """With a `mode` that is no longer empty. Raises `PrerequisiteMissing` for one that this version can't be in."""
     if settings.mode == "k8s":
-        raise Missing(
+        raise PrerequisiteMissing(
             "The mode k8s was asked for, and this version has no Kubernetes provider.",
             where="mode",
             hint="Leave `mode` empty or set it to standalone, also in a cluster; "

@@ -45,7 +45,7 @@ async def watch_provider(client: Client, info: ProviderInfo, *, added: bool = Fa
         static_summary=f"watches {info.name}",
     )
     if added or (await watch.describe()).typed_search_attributes.get(NODE) != info.home:
-        await watch.signal("at", info.home)
+        await watch.signal("set_home_node", info.home)
 
 
 async def sweep(client: Client, store: Store, watching: Watching, running: Container[str]) -> None:

@@ -21,7 +21,7 @@ from temporalio.service import GrpcCompression, RPCError, RPCStatusCode
 
 from iarnet.config.sections import Temporal, TemporalTls
 from iarnet.config.settings import Settings
-from iarnet.errors import InvalidConfig, Missing
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from workers.converter import CONVERTER
 from workers.temporal import embedded_server, search_attributes
 from workers.temporal.connection_errors import refusal
@@ -53,7 +53,7 @@ async def connection(
 ) -> AsyncIterator[Connection]:
     """Connected, with the namespace and the search attributes in place. Our own server ends with the block.
 
-    Raises `Missing` when it can't be reached, or lacks something that this node may not add.
+    Raises `PrerequisiteMissing` when it can't be reached, or lacks something that this node may not add.
     """
     if settings.temporal.address:
         yield await _ready(settings.temporal, settings.temporal.address, identity, interceptors, ui="")
@@ -82,7 +82,7 @@ async def _ours(
 ) -> Connection:
     """It may have been killed a moment ago, and look alive: its keeper starts it again at the same address."""
     for _ in range(_TRIES):
-        with suppress(Missing):
+        with suppress(PrerequisiteMissing):
             return await _ready(temporal, server.address, identity, interceptors, server.ui)
         await asyncio.sleep(_AGAIN_S)
     return await _ready(temporal, server.address, identity, interceptors, server.ui)

@@ -1,6 +1,6 @@
 """Why a Temporal can't be used, in words: what the SDK says is the inside of its own network stack."""
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 
 _ADDRESS = "Check temporal.address; leave it empty for a Temporal of our own."
 _CLIENT = "Check whether it wants TLS (temporal.tls), and which client certificate or API key."
@@ -19,12 +19,12 @@ _REASONS = (
 )
 
 
-def refusal(address: str, error: Exception) -> Missing:
+def refusal(address: str, error: Exception) -> PrerequisiteMissing:
     """`error` is what the SDK raised, or a timeout of ours; its own words go along as the log."""
     said = str(error) or "Timeout expired"
     known = ((why, hint) for word, why, hint in _REASONS if word in said)
     why, hint = next(known, (said.rstrip("."), "Check the address, the certificates and the API key."))
-    return Missing(
+    return PrerequisiteMissing(
         f"Temporal at {address} can't be used: {why}.",
         where="temporal.address",
         hint=hint,

@@ -5,7 +5,7 @@ from temporalio.api.operatorservice.v1 import AddSearchAttributesRequest, ListSe
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 
 ATTRIBUTES = {
     "IarnetApp": "Keyword",
@@ -22,7 +22,7 @@ _TYPES = {
 async def ensure(client: Client) -> bool:
     """Register what is missing: a workflow that sets an unknown one would retry for ever. Whether anything was.
 
-    Raises `Missing` with the commands to run when this client may not register.
+    Raises `PrerequisiteMissing` with the commands to run when this client may not register.
     """
     service = client.operator_service
     known = await service.list_search_attributes(ListSearchAttributesRequest(namespace=client.namespace))
@@ -41,7 +41,7 @@ async def ensure(client: Client) -> bool:
             f"temporal operator search-attribute create --namespace {client.namespace} --name {n} --type {k}"
             for n, k in missing.items()
         )
-        raise Missing(
+        raise PrerequisiteMissing(
             f"Temporal lacks the search attributes {', '.join(missing)}, and this node may not register them.",
             where=client.namespace,
             hint=f"Run: {commands}",

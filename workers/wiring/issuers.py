@@ -34,7 +34,7 @@ class NodeIssuers:
     def __init__(self, settings: Settings, secrets: Secrets, clock: Clock) -> None:
         self._own = LateIssuer(partial(_own, settings, secrets, clock))
         acme = LateIssuer(partial(_acme, settings, secrets, clock))
-        self.by_kind: dict[str, Issuer] = {"own": self._own, "acme": acme}
+        self.by_kind: dict[str, Issuer] = {"internal": self._own, "acme": acme}
 
     async def authority(self) -> str:
         """What has to be trusted for our own certificates, PEM."""
@@ -43,7 +43,7 @@ class NodeIssuers:
 
 
 def _own(settings: Settings, secrets: Secrets, clock: Clock) -> Any:
-    names = settings.gateway.own_names
+    names = settings.gateway.internal_ca_names
     return import_module("iarnet.certificates.internal_ca").OwnAuthority(secrets, settings.node_name, clock, names)
 
 

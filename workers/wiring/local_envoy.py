@@ -21,7 +21,7 @@ from workers.process.mode import local_provider
 async def started(stack: AsyncExitStack, settings: Settings, store: Store, secrets: Secrets) -> EnvoyGateway:
     """The one of the last node, when it still runs. It ends with the stack if there is nothing to lead to any more.
 
-    Raises `Missing`, `GatewayUnavailable`.
+    Raises `PrerequisiteMissing`, `GatewayUnavailable`.
     """
     where, provider_id = place(settings.data_dir / "gateway"), local_provider(settings)
     admin, ads, traffic = Admin(where.admin), AdsServer(), store.traffic

@@ -27,7 +27,7 @@ async def started(
 ) -> EnvoyGateway:
     """The one of the last node, when it still runs. It ends with the stack if there is nothing to lead to any more.
 
-    Raises `Missing`, `ProviderError`, `GatewayUnavailable`.
+    Raises `PrerequisiteMissing`, `ProviderError`, `GatewayUnavailable`.
     """
     where = place(settings.data_dir / "gateway" / provider_id)
     image = await companion.image(Path(local.program(settings.gateway.binary)))

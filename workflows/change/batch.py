@@ -8,30 +8,32 @@ from temporalio.exceptions import ActivityError
 
 from activities.batch import Batching
 from activities.options import BATCH
-from iarnet.models.activity_io import BatchNews, Effect, EffectBatch, Step
+from iarnet.models.activity_io import BatchProgress, OperationBatch, OperationInput, Step
 
 
-async def attempt(effects: Sequence[Effect], hear: Callable[[Step], None], *, undoing: bool) -> None:
+async def attempt(effects: Sequence[OperationInput], hear: Callable[[Step], None], *, undoing: bool) -> None:
     """Until the activity is over, in whichever way: what `hear` has not been told the end of is open still."""
 
-    def heard(news: BatchNews) -> None:
+    def heard(news: BatchProgress) -> None:
         for step in news.steps:
             hear(step)
 
     # A name of its own: one that was given up may go on telling for a moment.
-    batch = EffectBatch(effects=tuple(effects), signal=f"batch.{workflow.uuid4().hex[:8]}", undoing=undoing)
+    batch = OperationBatch(
+        operations=tuple(effects), signal=f"batch.{workflow.uuid4().hex[:8]}", rolling_back=undoing
+    )
     queue = effects[0].operation.queue
     workflow.set_signal_handler(batch.signal, heard)
     with suppress(ActivityError):
         heard(
             await workflow.execute_activity_method(
-                Batching.carry_out_batch, batch, task_queue=queue, summary=_summary(effects), **BATCH
+                Batching.execute_batch, batch, task_queue=queue, summary=_summary(effects), **BATCH
             )
         )
     workflow.set_signal_handler(batch.signal, None)
 
 
-def _summary(effects: Sequence[Effect]) -> str:
+def _summary(effects: Sequence[OperationInput]) -> str:
     operations = [effect.operation for effect in effects if effect.operation.instance]
     if not operations:
         return f"pull {len(effects)} images"

@@ -12,7 +12,7 @@ from activities.errors import failure_of
 from activities.instances import Deploying
 from activities.options import BUILD, DEPLOY, REMOVE, Options, undoing
 from iarnet.errors import error_from
-from iarnet.models.activity_io import Effect, Step, StepState
+from iarnet.models.activity_io import OperationInput, Step, StepState
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.workflow_io import ComponentPhase
 from workflows.change.batch import attempt
@@ -20,8 +20,6 @@ from workflows.runtime.activity_calls import on_node
 
 OnPhase = Callable[[Operation, ComponentPhase], None]
 
-# Patch: a worker of before it carries out the same plan one by one.
-_BATCHES = "many operations are one activity"
 _BEGUN: dict[str, ComponentPhase] = {
     "build": "building",
     "pull": "pulling",
@@ -65,7 +63,7 @@ class Execution:
         What has begun is let finish, so that a retry finds it done; what has not begun does not begin. Cancelled, it
         cancels what runs and waits for that, too.
         """
-        batches = self.plan.batches if self.plan.batches and workflow.patched(_BATCHES) else ()
+        batches = self.plan.batches
         self._batches = {
             id: task for ids in batches for task in [asyncio.create_task(self._batch(ids))] for id in ids
         }
@@ -89,7 +87,7 @@ class Execution:
         operation = self._operations[step.operation]
         if self._states.get(operation.id) in ("done", "failed"):
             return
-        if step.state == "begun":
+        if step.state == "started":
             self._begin(operation)
         else:
             self._end(operation, error_from(step.failure.model_dump()) if step.failure else None)
@@ -99,7 +97,7 @@ class Execution:
         if batch := self._batches.get(operation.id):
             await workflow.wait([batch])
         state = self._states.get(operation.id)
-        if not (state == "begun" if state else await self._may_begin(operation.after)):
+        if not (state == "started" if state else await self._may_begin(operation.after)):
             return
         self._begin(operation)
         try:
@@ -120,7 +118,7 @@ class Execution:
 
     def _begin(self, operation: Operation) -> None:
         self.begun.add(operation.id)
-        self._states[operation.id] = "begun"
+        self._states[operation.id] = "started"
         self._on_phase(operation, _BEGUN[operation.kind])
 
     def _end(self, operation: Operation, error: BaseException | None = None) -> None:
@@ -142,8 +140,10 @@ class Execution:
         options = undoing(options) if self._undoing else options
         await on_node(operation.queue, method, self._effect(operation), summary=_summary(operation), options=options)
 
-    def _effect(self, operation: Operation) -> Effect:
-        return Effect(app=self.plan.app, deployment_id=self._deployment_id, epoch=self._epoch, operation=operation)
+    def _effect(self, operation: Operation) -> OperationInput:
+        return OperationInput(
+            app=self.plan.app, deployment_id=self._deployment_id, epoch=self._epoch, operation=operation
+        )
 
 
 _METHODS: dict[str, tuple[Any, Options]] = {

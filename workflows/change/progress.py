@@ -44,9 +44,9 @@ class Story:
         self._phases.hear_undone(operation, phase)
         self._become(components=self._phases.rows)
 
-    def left(self, not_undone: tuple[str, ...]) -> None:
+    def left(self, rollback_leftovers: tuple[str, ...]) -> None:
         """What is there still, or again not, although the change was undone."""
-        self._become(not_undone=not_undone)
+        self._become(rollback_leftovers=rollback_leftovers)
 
     def ending(self, status: DeploymentStatus, failure: Failure | None) -> Progress:
         """What is to be recorded, while nobody is told yet."""
@@ -80,8 +80,8 @@ def _details(progress: Progress, rows: Iterable[str]) -> str:
         told = (_plain(progress.failure.message), _plain(progress.failure.hint))
         lines += [f"**{progress.failure.code}**: {told[0]}", "", told[1], ""]
         lines += ["```", *progress.failure.log[-15:], "```", ""] if progress.failure.log else []
-    if progress.not_undone:
-        lines += [*(f"- not undone: {what}" for what in progress.not_undone), ""]
+    if progress.rollback_leftovers:
+        lines += [*(f"- not undone: {what}" for what in progress.rollback_leftovers), ""]
     if progress.components:
         lines += [_cells("component", "state", "because", "on"), "|---" * 4 + "|"]
         lines += rows

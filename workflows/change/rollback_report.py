@@ -8,11 +8,11 @@ def left(done: Execution | None, undo: Execution | None) -> tuple[str, ...]:
     """Effects that last, and what undoing has not come to. `undo` None: there was not even a plan for it."""
     if done is None:
         return ()
-    lasting = [each.what for each in done.plan.lasting if each.operation in done.begun]
+    lasting = [each.description for each in done.plan.irreversible_effects if each.operation in done.begun]
     if undo is None:
         begun = [operation for operation in done.plan.operations if operation.id in done.begun]
         return _each(*lasting, *map(_stands, begun))
-    stranded = [each.what for each in undo.plan.lasting]
+    stranded = [each.description for each in undo.plan.irreversible_effects]
     return _each(*lasting, *stranded, *map(_lacks, undo.missing))
 
 

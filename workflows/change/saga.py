@@ -6,10 +6,9 @@
 import asyncio
 from collections.abc import Sequence
 from datetime import datetime
-from operator import attrgetter
 
 from temporalio import workflow
-from temporalio.exceptions import ActivityError, is_cancelled_exception
+from temporalio.exceptions import ActivityError
 
 from activities.analysis import Analyzing
 from activities.deployments import Recording
@@ -19,11 +18,11 @@ from activities.planning import Planning
 from activities.sources import Sourcing
 from activities.watches import Watching
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import ChangeKind, Hold, Outcome, Prepare
+from iarnet.models.activity_io import ChangeKind, FinishInput, Hold, PrepareInput
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
-    Begin,
+    BeginInput,
     ChangeRequest,
     ChangeResult,
     Deployment,
@@ -40,9 +39,6 @@ from workflows.runtime.cancellation import stop_if_cancelled, undisturbed, was_c
 from workflows.runtime.search_attributes import found_by
 from workflows.runtime.workflow_id import require_id
 
-# Patches: runs that began before them go on as they did (`tests/replay`).
-_CANCELLED_ANYWAY = "what is cancelled and fails is cancelled"
-_EACH_REPLICA = "a replica that runs keeps its network"
 _DOING = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
 
 
@@ -74,7 +70,7 @@ class Change:
         info = workflow.info()
         deployment = await workflow.execute_local_activity_method(
             Recording.begin_change,
-            Begin(
+            BeginInput(
                 app=self._request.app,
                 cause=self._request.cause,
                 workflow_id=info.workflow_id,
@@ -140,7 +136,7 @@ class Change:
         else:
             commit = ""
         asked = AnalyzeRequest(app=self._request.app, commit=commit)
-        if known := await workflow.execute_local_activity_method(Recording.analysed_commit, asked, **LOCAL):
+        if known := await workflow.execute_local_activity_method(Recording.get_analyzed_commit, asked, **LOCAL):
             return known
         self._step("analysing")
         analysed = await on_node(
@@ -153,10 +149,10 @@ class Change:
         return analysed.commit
 
     async def _prepare(self, deployment: Deployment, request: ChangeRequest, kind: ChangeKind) -> Plan:
-        asked = Prepare(deployment=deployment, request=request, kind=kind, commit=self._commit)
+        asked = PrepareInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
         return await self._planned(asked, PREPARE)
 
-    async def _planned(self, asked: Prepare, options: Options) -> Plan:
+    async def _planned(self, asked: PrepareInput, options: Options) -> Plan:
         what = "plan, place, reserve"
         plan = await at_hand(Planning.prepare_change, asked, summary=what) or await on_node(
             node_queue(asked.deployment.node), Planning.prepare_change, asked, summary=what, options=options
@@ -169,8 +165,7 @@ class Change:
         failure: Failure | None = None
         if error is not None:
             # Also when something fails meanwhile, such as what a worker was doing that died over it.
-            heard = was_cancelled() and (is_cancelled_exception(error) or workflow.patched(_CANCELLED_ANYWAY))
-            status = "cancelled" if heard else "failed"
+            status = "cancelled" if was_cancelled() else "failed"
             failure = failure_of(error) if status == "failed" else None
             status, failure = await self._compensate(deployment, status, failure)
         return await self._finish(deployment, status, failure, (workflow.now() - started).total_seconds())
@@ -195,8 +190,8 @@ class Change:
             status, failure = "failed", _with_second(failure, failure_of(error))
         else:
             status = "cancelled" if status == "cancelled" else "rolled-back"
-        left = self.story.progress.not_undone
-        return status, failure.model_copy(update={"not_undone": left}) if failure else None
+        left = self.story.progress.rollback_leftovers
+        return status, failure.model_copy(update={"rollback_leftovers": left}) if failure else None
 
     def _took_away(self, plan: Plan) -> bool:
         """A stop or a deletion, which may find nothing to end; one that fails is tried again instead of undone."""
@@ -214,11 +209,13 @@ class Change:
             update={"revision": deployment.previous_revision or None, "components": (), "cause": "rollback"}
         )
         kind: ChangeKind = "deploy" if deployment.previous_revision else "stop"
-        asked = Prepare(deployment=deployment, request=back, kind=kind, compensation=True, undoes=plan.revision)
+        asked = PrepareInput(
+            deployment=deployment, request=back, kind=kind, compensation=True, reverted_revision=plan.revision
+        )
         undo: Execution | None = None
         try:
-            taken_back = await self._planned(asked, undoing(PREPARE))
-            undo = Execution(taken_back, deployment.id, deployment.epoch, self.story.undone, undoing=True)
+            reverted_overrides = await self._planned(asked, undoing(PREPARE))
+            undo = Execution(reverted_overrides, deployment.id, deployment.epoch, self.story.undone, undoing=True)
             await undo.run()
         finally:
             self.story.left(left(self._execution, undo))
@@ -252,9 +249,8 @@ class Change:
         """Whether an instance is well, by the last that is known of each."""
         if self._execution is None:
             return False
-        each = attrgetter("instance" if workflow.patched(_EACH_REPLICA) else "component")
-        last = {each(kept): True for kept in self._execution.plan.kept}
-        last |= {each(op): well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
+        last = {kept.instance: True for kept in self._execution.plan.kept}
+        last |= {op.instance: well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
         return any(last.values())
 
     async def _finish(
@@ -263,14 +259,14 @@ class Change:
         # By whoever has the run: that the node of the change is absent has to be recorded, too.
         result = await workflow.execute_local_activity_method(
             Recording.finish_change,
-            Outcome(
+            FinishInput(
                 deployment=deployment,
                 kind=self._kind,
                 status=status,
                 progress=self.story.ending(status, failure),
                 failure=failure,
                 notes=self._plan.notes if self._plan else (),
-                taken_back=(*self._request.settings, *self._request.secrets) if status == "cancelled" else (),
+                reverted_overrides=(*self._request.settings, *self._request.secrets) if status == "cancelled" else (),
                 duration_s=duration_s,
             ),
             summary=f"record: {status}",
@@ -307,7 +303,7 @@ class Change:
 
     async def _tell_watch(self, hold: Hold | None) -> None:
         app = self._request.app
-        await workflow.execute_local_activity_method(Watching.tell_watch, args=[app, hold], **LOCAL)
+        await workflow.execute_local_activity_method(Watching.signal_health_watch, args=[app, hold], **LOCAL)
 
     def _touched(self, plan: Plan) -> tuple[str, ...]:
         return tuple(sorted({op.component for op in plan.operations if op.component})) or ("-",)
@@ -315,7 +311,7 @@ class Change:
     async def _forget(self, deployment: Deployment) -> None:
         await on_node(
             node_queue(deployment.node),
-            Sourcing.forget_source,
+            Sourcing.delete_source,
             self._request,
             summary="remove sources, images and secrets",
             options=REMOVE,

@@ -19,9 +19,9 @@ from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
     InvalidUrl,
-    Missing,
     NotFound,
     NothingToRun,
+    PrerequisiteMissing,
 )
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportRequest, ImportResult
@@ -47,7 +47,7 @@ async def list_apps(given: Given) -> compat.ApplicationsShape:
     operation_id="documentedCreateApp",
     summary="Create an application and import its repository",
     status_code=202,
-    responses=refusals(InvalidUrl, AlreadyExists, Missing),
+    responses=refusals(InvalidUrl, AlreadyExists, PrerequisiteMissing),
 )
 async def create_app(
     body: compat.ApplicationCreation, given: Given, start: Start, response: Response
@@ -69,7 +69,7 @@ async def get_app(app: AppName, given: Given) -> compat.ApplicationDetails:
     operation_id="documentedDeleteApp",
     summary="Delete an application with its data",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Missing),
+    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
 async def delete_app(app: AppName, given: Given, start: Start) -> Accepted:
     return await delete(given.store, start, app, keep_data=False)
@@ -87,7 +87,7 @@ async def components(app: AppName, given: Given) -> compat.ComponentsShape:
     "/{app}/analyze",
     operation_id="documentedAnalyze",
     summary="Analyse the code and wait for the result",
-    responses=refusals(NotFound, NothingToRun, Missing),
+    responses=refusals(NotFound, NothingToRun, PrerequisiteMissing),
 )
 async def analyze(app: AppName, given: Given, start: Start, watch: Watch) -> compat.AnalysisShape:
     try:
@@ -95,7 +95,7 @@ async def analyze(app: AppName, given: Given, start: Start, watch: Watch) -> com
             return await _analysed(app, given, start, watch)
     except TimeoutError:
         hint = f"look again later: iarnet analyze {app}"
-        raise Missing(f"the analysis of {app!r} is not done yet", where=app, hint=hint) from None
+        raise PrerequisiteMissing(f"the analysis of {app!r} is not done yet", where=app, hint=hint) from None
 
 
 @router.post(
@@ -103,7 +103,7 @@ async def analyze(app: AppName, given: Given, start: Start, watch: Watch) -> com
     operation_id="documentedDeployComponents",
     summary="Deploy components, and what they depend on",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Missing),
+    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
 async def deploy_components(app: AppName, given: Given, start: Start, body: DeployComponents) -> Accepted:
     await given.store.apps.get(app)

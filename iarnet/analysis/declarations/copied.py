@@ -33,7 +33,7 @@ def _parents(path: str) -> list[str]:
 
 
 def _copies(files: Files, build: Build) -> list[tuple[str, str]]:
-    text = build.recipe or files.text(build.dockerfile or "")
+    text = build.dockerfile_inline or files.text(build.dockerfile or "")
     try:
         commands = instructions(text) if text else ()
     except ValueError:

@@ -11,7 +11,16 @@ from iarnet.analysis.declarations.compose import fields as compose
 from iarnet.analysis.declarations.quantities import cpu_millis, memory_bytes, program, seconds
 from iarnet.analysis.declarations.yaml_tree import Node, load
 from iarnet.analysis.names import component_name, did_you_mean
-from iarnet.models.component import Build, ComponentKind, Ejection, EnvVar, HealthCheck, Limits, Port, Volume
+from iarnet.models.component import (
+    Build,
+    CircuitBreakerLimits,
+    ComponentKind,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+    Volume,
+)
 from iarnet.models.edge import Condition, Edge
 from iarnet.models.resources import Resources
 
@@ -252,15 +261,15 @@ def _health(node: Node) -> HealthCheck:
     return _made(HealthCheck, facts, node)
 
 
-def _limits(node: Node) -> Limits:
+def _limits(node: Node) -> CircuitBreakerLimits:
     given = _known(node, LIMIT_KEYS, "limits")
-    return _made(Limits, {key: value.integer(key) for key, value in given.items()}, node)
+    return _made(CircuitBreakerLimits, {key: value.integer(key) for key, value in given.items()}, node)
 
 
-def _ejection(node: Node) -> Ejection:
+def _ejection(node: Node) -> OutlierDetection:
     given = _known(node, EJECTION_KEYS, "ejection")
     facts: dict[str, Any] = {key: given[key].integer(key) for key in ("after", "percent") if key in given}
-    return _made(Ejection, facts | ({"for_s": _duration(given["for"])} if "for" in given else {}), node)
+    return _made(OutlierDetection, facts | ({"for_s": _duration(given["for"])} if "for" in given else {}), node)
 
 
 def _made(kind: Callable[..., Made], facts: dict[str, Any], node: Node) -> Made:
@@ -336,5 +345,5 @@ KEYS = (*_FIELDS, "build", "dockerfile", "publish", "needs")
 BUILD_KEYS = ("context", "dockerfile", "target", "args")
 HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
-LIMIT_KEYS = tuple(Limits.model_fields)
+LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_KEYS = ("after", "for", "percent")

@@ -21,7 +21,7 @@ def open_up(files: Files, findings: Findings) -> None:
     for draft in findings.drafts:
         for said in [warning for warning in draft.warnings if warning.code in _TOLD]:
             build = draft.build
-            change = _change(files, said) if build and build.recipe else None
+            change = _change(files, said) if build and build.dockerfile_inline else None
             if build and change:
                 path = relpath(said.file or "", build.context)
                 draft.write(changed(draft.recipe, path, f"{said.line}{change}"))

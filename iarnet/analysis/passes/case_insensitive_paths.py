@@ -38,7 +38,7 @@ def spell(files: Files, findings: Findings) -> None:
 
 def _copied(files: Files, build: Build) -> re.Match[str] | None:
     """The first line that copies a folder."""
-    lines = _COPIED.finditer(build.recipe or "")
+    lines = _COPIED.finditer(build.dockerfile_inline or "")
     return next((line for line in lines if files.begins(_below(normpath(join(build.context, line[1]))))), None)
 
 

@@ -51,6 +51,6 @@ def lay(files: Files, findings: Findings) -> None:
         told = next(iter(files.grep(_TOLD, draft.root, ("package.json",))), None)
         name = normpath(join(dirname(told.path), told.groups[0])) if told else ""
         if told and not name.startswith("..") and not files.exists(name):
-            within = relpath(draft.root, build.context) if build.recipe else ""
+            within = relpath(draft.root, build.context) if build.dockerfile_inline else ""
             folder = draft.facts.get("working_dir") or join(folder_of(files, build) or "/", within)
             draft.add_file(File(name="dotenv", path=normpath(join(folder, told.groups[0])), value=""))

@@ -65,7 +65,7 @@ def log_in(files: Files, findings: Findings) -> None:
     made = {draft.service.key: draft for draft in free if draft.service}
     for draft in list(findings.drafts):
         build = draft.build
-        for service, _ in wanted(draft, present) if build and build.recipe and draft.profile else ():
+        for service, _ in wanted(draft, present) if build and build.dockerfile_inline and draft.profile else ():
             told = {role(name, service.prefixes) for name in draft.reads}
             if service.key not in _SPEAKS or service.key not in made or {"url", "host", "address"} & told:
                 continue

@@ -33,7 +33,7 @@ def find_neighbours(files: Files, findings: Findings) -> None:
     """By the port that only one of them has there: its own, or the one that is declared for the machine."""
     for draft in findings.drafts:
         build = draft.build
-        if not (build and build.recipe and draft.profile) or draft.kind == "static":
+        if not (build and build.dockerfile_inline and draft.profile) or draft.kind == "static":
             continue
         if draft.facts.get("framework") in _PAGES:  # Nobody knows which of their code runs in a browser.
             continue
@@ -46,7 +46,7 @@ def find_neighbours(files: Files, findings: Findings) -> None:
                 clue = Clue("neighbour", f"{match.groups[0]} is {target.name}", match.path, match.line, 0.8)
                 draft.witness(clue, "neighbours")
                 refer(findings, draft, target, match)
-        recipe = build.recipe
+        recipe = build.dockerfile_inline
         for path, commands in edits.items():
             recipe = changed(recipe, relpath(path, build.context), "; ".join(dict.fromkeys(commands)))
         draft.write(recipe)

@@ -35,7 +35,7 @@ def add_proxies(files: Files, findings: Findings) -> None:
 def _taken(findings: Findings, path: str) -> bool:
     """Whether another component's image has the file already."""
     builds = (draft.build for draft in findings.drafts)
-    return any(path in (build.recipe or "") for build in builds if build)
+    return any(path in (build.dockerfile_inline or "") for build in builds if build)
 
 
 def _proxy(findings: Findings, folder: str, path: str, text: str) -> Draft:
@@ -47,7 +47,9 @@ def _proxy(findings: Findings, folder: str, path: str, text: str) -> Draft:
     draft.offer("kind", "web", Clue("kind", "web", path, 1, 0.7), "proxies")
     draft.offer("ports", (Port(port=port),), Clue("ports", str(port), path, line), "proxies")
     draft.offer("start_command", _START, Clue("start_command", _START, path, 1, 0.9), "proxies")
-    draft.facts["build"] = Build(context=folder, recipe=_recipe(basename(path), port, whole="http {" in text))
+    draft.facts["build"] = Build(
+        context=folder, dockerfile_inline=_recipe(basename(path), port, whole="http {" in text)
+    )
     return draft
 
 

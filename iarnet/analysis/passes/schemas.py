@@ -68,7 +68,7 @@ _NAME = re.compile(r"(?im)^\s{0,9}(?:USE|CREATE DATABASE(?: IF NOT EXISTS)?)\s{1
 
 def _migrates(draft: Draft) -> bool:
     build = draft.build
-    start = ((build and build.recipe) or "").rpartition("CMD ")[2]
+    start = ((build and build.dockerfile_inline) or "").rpartition("CMD ")[2]
     return makes_tables(start) or bool(draft.profile and draft.profile.tables)
 
 

@@ -14,7 +14,9 @@ def share_folders(findings: Findings) -> None:
         kept: tuple[Volume, ...] = keeper.facts["volumes"]
         for draft in findings.drafts:
             if draft.kind == "worker" and not draft.volumes and _is_of(draft, keeper):
-                draft.facts["volumes"] = tuple(one.model_copy(update={"of": keeper.name}) for one in kept)
+                draft.facts["volumes"] = tuple(
+                    one.model_copy(update={"owner_component": keeper.name}) for one in kept
+                )
                 findings.edges.append(Edge(from_=draft.name, to=keeper.name, type="volume", condition="started"))
 
 

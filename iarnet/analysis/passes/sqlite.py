@@ -55,9 +55,9 @@ def _of_h2(files: Files, draft: Draft) -> list[Match]:
 def _user(files: Files, draft: Draft, build: Build) -> str:
     """Who runs the program. Empty for an image of the repository's own that has no shell to make links with, gets its
     code only later, or may have its user from somebody else's."""
-    if build.recipe is not None:
+    if build.dockerfile_inline is not None:
         return draft.user
-    stage = stage_of(files, build.dockerfile or "") if not build.target and not build.added else None
+    stage = stage_of(files, build.dockerfile or "") if not build.target and not build.overlay else None
     if stage is None or stage.folder == "/" or _BARE.search(stage.base):
         return ""
     return str(draft.facts.get("user") or ("" if "/" in stage.base else "root"))
@@ -67,7 +67,7 @@ _BARE = re.compile(r"^scratch$|distroless|chainguard")
 
 
 def _add(files: Files, draft: Draft, build: Build, step: str, user: str) -> None:
-    if build.recipe is not None:
+    if build.dockerfile_inline is not None:
         draft.prepare(step)
     else:
         draft.write(f"{(files.text(build.dockerfile or '') or '').rstrip()}\nUSER root\n{step}\nUSER {user}\n")
@@ -115,7 +115,7 @@ def _links(places: list[str], user: str, folder: str) -> str:
 
 def _mount(findings: Findings, draft: Draft, keeper: Draft, match: Match, folder: str) -> None:
     shared = keeper.name if keeper is not draft else None
-    draft.facts["volumes"] = (Volume(name="data", path=folder, of=shared),)
+    draft.facts["volumes"] = (Volume(name="data", path=folder, owner_component=shared),)
     draft.witness(Clue("volumes", match.groups[0], match.path, match.line), "sqlite")
     if shared:
         findings.edges.append(Edge(from_=draft.name, to=shared, type="volume", condition="started"))

@@ -138,7 +138,7 @@ def status(
         for line in failure["log"]:
             session.show.text(f"  | {line}", style="dim")
         session.show.text(f"  hint: {failure['hint'] or f'`iarnet retry {app}` when it is fixed'}")
-    for left in ((found["deployment"] or {}).get("progress") or {}).get("not_undone", ()):
+    for left in ((found["deployment"] or {}).get("progress") or {}).get("rollback_leftovers", ()):
         session.show.text(f"not undone: {left}", style="yellow")
     return None
 
@@ -181,8 +181,8 @@ def plan(
         session.show.text("nothing to do: everything is as it should be")
     for note in found["notes"]:
         session.show.text(f"note: {note}", style="yellow")
-    for lasting in found["lasting"]:
-        session.show.text(f"a roll-back would leave {lasting['what']}", style="yellow")
+    for lasting in found["irreversible_effects"]:
+        session.show.text(f"a roll-back would leave {lasting['description']}", style="yellow")
     return None
 
 

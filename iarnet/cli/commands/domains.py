@@ -46,7 +46,9 @@ def add(
     key: Annotated[Path | None, typer.Option(metavar="FILE", help="its private key, PEM")] = None,
     acme: Annotated[bool, typer.Option("--acme", help="get a certificate from the ACME server")] = False,
     http_only: Annotated[bool, typer.Option("--http-only", help="no certificate: HTTP alone")] = False,
-    plain: Annotated[bool, typer.Option("--plain", help="answer HTTP, too, instead of redirecting it")] = False,
+    allow_http: Annotated[
+        bool, typer.Option("--allow-http", help="answer HTTP, too, instead of redirecting it")
+    ] = False,
     redirect_to: Annotated[str | None, typer.Option(metavar="NAME", help="redirect everything there")] = None,
     replace: Annotated[bool, typer.Option("--replace", help="change the domain that has this name")] = False,
     detach: Detach = False,
@@ -60,7 +62,7 @@ def add(
         "certificate": _kind(cert, key, acme=acme, http_only=http_only),
         "chain": _read(session, cert, "--cert"),
         "key": _read(session, key, "--key"),
-        "plain": plain,
+        "allow_http": allow_http,
         "redirect_to": redirect_to,
     }
     if replace:
@@ -70,7 +72,7 @@ def add(
     if not detach:
         found = _settled(session, found)
     session.show.result(found, f"{found['url']} -> {_target(found)}: {found['state']}")
-    trust = UNTRUSTED if (found["certificate"], found["state"]) == ("own", "ready") else ""
+    trust = UNTRUSTED if (found["certificate"], found["state"]) == ("internal", "ready") else ""
     for text, style in ((found["problem"], "red"), (found["warning"], "yellow"), (trust, "yellow")):
         if text:
             session.show.note(text, style=style)
@@ -94,11 +96,11 @@ def domains_of(session: Session, app: str | None) -> list[dict[str, Any]]:
 
 def _kind(cert: Path | None, key: Path | None, *, acme: bool, http_only: bool) -> str:
     """Raises `InvalidInput`."""
-    asked = [name for name, given in (("given", cert or key), ("acme", acme), ("none", http_only)) if given]
+    asked = [name for name, given in (("uploaded", cert or key), ("acme", acme), ("none", http_only)) if given]
     if len(asked) > 1:
         hint = "give one of --cert and --key, --acme, --http-only"
         raise InvalidInput("a domain has one kind of certificate", where="domains add", hint=hint)
-    return asked[0] if asked else "own"
+    return asked[0] if asked else "internal"
 
 
 def _read(session: Session, path: Path | None, option: str) -> str | None:

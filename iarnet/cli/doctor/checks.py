@@ -24,7 +24,7 @@ from iarnet.cli.doctor.ports import port_checks
 from iarnet.cli.doctor.result import WAIT_S, Check, Machine
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import masked
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import GIB, MIB
 
@@ -65,7 +65,7 @@ def _mode(machine: Machine) -> Check:
 
     try:
         settings = settled(machine.settings, machine.environ)
-    except Missing as error:
+    except PrerequisiteMissing as error:
         return Check(name="mode", state="fail", says=error.message, fix=error.hint)
     if settings.mode == "standalone":
         return Check(name="mode", state="ok", says="standalone")
@@ -100,7 +100,7 @@ def _temporal(machine: Machine) -> Check:
 
     try:
         program = find(machine.settings.temporal.binary)
-    except Missing as error:
+    except PrerequisiteMissing as error:
         return Check(name="temporal", state="fail", says=error.message, fix=error.hint)
     said = _output(program, "--version")
     if not said:
@@ -122,7 +122,7 @@ def _envoy(machine: Machine) -> Iterator[Check]:
 
     try:
         found = program(machine.settings.gateway.binary)
-    except Missing as error:
+    except PrerequisiteMissing as error:
         yield Check(name="envoy", state="fail", says=error.message, fix=error.hint)
         return
     said = re.search(r"/(\d+\.\d+\.\d+)", _output(found, "--version"))

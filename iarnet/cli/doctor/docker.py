@@ -15,7 +15,7 @@ import httpx
 
 from iarnet.cli.doctor.firewall import firewall_check
 from iarnet.cli.doctor.result import WAIT_S, Check, Machine
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from iarnet.providers.docker.interfaces import interfaces
 
 OLDEST_API = (1, 41)
@@ -42,7 +42,7 @@ def _wanted(machine: Machine) -> bool:
 
     try:
         return looks_for_docker(settled(machine.settings, machine.environ))
-    except Missing:  # a mode that no node can be in
+    except PrerequisiteMissing:  # a mode that no node can be in
         return False
 
 

@@ -13,7 +13,7 @@ import httpx
 import psutil
 
 from iarnet.cli.doctor.result import Check
-from iarnet.errors import NoRoom
+from iarnet.errors import InsufficientCapacity
 from iarnet.providers.docker.interfaces import interfaces
 
 LABEL = "iarnet.doctor"
@@ -37,7 +37,7 @@ def firewall_check(engine: httpx.Client, pool: str, networks: Iterable[dict[str,
                 says = "the engine's networks are not this machine's: its components reach each other directly"
                 return Check(name="firewall", state="ok", says=says)
             return _judged(_comes(engine, network, address), pool)
-    except (httpx.HTTPError, OSError, NoRoom) as error:
+    except (httpx.HTTPError, OSError, InsufficientCapacity) as error:
         says = f"it can't be tried whether containers reach this machine: {_told(error)}"
         return Check(name="firewall", state="warn", says=says, fix="see `networks`, or try again")
 
@@ -124,7 +124,7 @@ def _network(engine: httpx.Client, pool: str, networks: Iterable[dict[str, Any]]
     taken += [interface.network for _, interface in interfaces()]
     subnet = next(candidates(pool, name, taken), None)
     if subnet is None:
-        raise NoRoom(f"no subnet of {pool} is free")
+        raise InsufficientCapacity(f"no subnet of {pool} is free")
     address = str(subnet[1])
     body = {
         "Name": name,

@@ -10,7 +10,7 @@ from iarnet.errors import (
     Conflict,
     IarnetError,
     ImageUnavailable,
-    NoRoom,
+    InsufficientCapacity,
     NotFound,
     ProviderError,
     ProviderRefused,
@@ -76,7 +76,9 @@ def _answered(error: docker.errors.APIError, where: str) -> IarnetError:
         return Conflict(words, where=where)
     if _NO_ADDRESS in words:
         hint = "`iarnet stop` the app and ask for this change again: its network is then made with room for it"
-        return NoRoom("The app has outgrown its network, in which no address is left", where=where, hint=hint)
+        return InsufficientCapacity(
+            "The app has outgrown its network, in which no address is left", where=where, hint=hint
+        )
     if _NO_SPACE in words:
         return ProviderError(
             words, where=where, hint="free disk space on that host, for example with `docker system prune`"

@@ -11,7 +11,7 @@ from typing import Any
 import structlog
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.errors import Conflict, NoRoom, NotFound, ProviderError, SpecMismatch
+from iarnet.errors import Conflict, InsufficientCapacity, NotFound, ProviderError, SpecMismatch
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.docker.client import Engine, or_none
 from iarnet.providers.docker.interfaces import interfaces
@@ -82,7 +82,8 @@ class Networks:
     async def ensure(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
         """With room for so many instances and their successors, if it is made now.
 
-        Raises `SpecMismatch` when a network of this name is not ours, `NoRoom` when the pool is used up, and
+        Raises `SpecMismatch` when a network of this name is not ours, `InsufficientCapacity` when the
+        pool is used up, and
         `NotFound` for a further slot of an app that has no network.
 
         The address of a further slot is that of an empty network. Instances reach it: the host takes what is for any
@@ -110,7 +111,7 @@ class Networks:
         for subnet in candidates(self._pool, name, [*taken, *bridges], slot, prefix):
             if made := await self._create(app, slot, subnet) or await self._appears(name):
                 return made
-        raise NoRoom(
+        raise InsufficientCapacity(
             f"No subnet is left in {self._pool} for the network {name}",
             where=self._engine.connection.url,
             hint="remove networks that nobody uses, or set `docker.network_pool` to a larger range that is free",

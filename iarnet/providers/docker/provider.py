@@ -252,11 +252,11 @@ class DockerProvider:
             return None
 
     async def _make(self, spec: InstanceSpec) -> Instance:
-        slots = sorted({0, *spec.hosts.values()})
-        addresses = {slot: (await self.network(spec.app, slot, spec.room)).address for slot in slots}
+        slots = sorted({0, *spec.gateway_hosts.values()})
+        addresses = {slot: (await self.network(spec.app, slot, spec.network_size)).address for slot in slots}
         await self._volumes.ensure(spec)
         fault_injection.reached("volume.made")
-        env = {name: led(value, spec.hosts, addresses) for name, value in (await self._env(spec)).items()}
+        env = {name: led(value, spec.gateway_hosts, addresses) for name, value in (await self._env(spec)).items()}
         body = container(
             spec,
             env,

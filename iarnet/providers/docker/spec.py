@@ -133,7 +133,7 @@ def _host_config(
         "Mounts": [
             {
                 "Type": "volume",
-                "Source": names.volume(spec.app, v.of or spec.component, v.name),
+                "Source": names.volume(spec.app, v.owner_component or spec.component, v.name),
                 "Target": v.path,
                 "ReadOnly": v.read_only,
             }
@@ -175,8 +175,8 @@ def _program(options: Container) -> dict[str, Any]:
         "Hostname": options.hostname,
         "Domainname": options.domain,
         "StopSignal": options.stop_signal,
-        "StopTimeout": math.ceil(options.stop_s),
-        "Tty": options.terminal,
+        "StopTimeout": math.ceil(options.stop_grace_period_s),
+        "Tty": options.tty,
         "OpenStdin": options.stdin,
     }
 
@@ -185,10 +185,10 @@ def _surroundings(spec: InstanceSpec, names: Names, addresses: Mapping[int, str]
     options = spec.container
     if options.network == "none":
         return {"NetworkMode": "none"}
-    neighbours = {name: addresses[slot] for name, slot in spec.hosts.items() if not is_address(name)}
+    neighbours = {name: addresses[slot] for name, slot in spec.gateway_hosts.items() if not is_address(name)}
     return {
         "NetworkMode": names.network(spec.app),
-        "ExtraHosts": [f"{name}:{address}" for name, address in (options.hosts | neighbours).items()],
+        "ExtraHosts": [f"{name}:{address}" for name, address in (options.extra_hosts | neighbours).items()],
         "Dns": list(options.dns),
         "DnsSearch": list(options.dns_search),
         "DnsOptions": list(options.dns_options),

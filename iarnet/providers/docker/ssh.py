@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import BinaryIO
 from urllib.parse import urlsplit
 
-from iarnet.errors import Missing, ProviderUnavailable
+from iarnet.errors import PrerequisiteMissing, ProviderUnavailable
 
 _ENGINE_SOCKET = "/var/run/docker.sock"
 _OPEN_S = 20.0
@@ -116,7 +116,9 @@ def _spawn(command: list[str], url: str, complaints: BinaryIO) -> subprocess.Pop
     try:
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=complaints, bufsize=0)
     except FileNotFoundError as e:
-        raise Missing("There is no `ssh` on this machine", where=url, hint="install the OpenSSH client") from e
+        raise PrerequisiteMissing(
+            "There is no `ssh` on this machine", where=url, hint="install the OpenSSH client"
+        ) from e
 
 
 def _echoes(process: subprocess.Popen[bytes]) -> bool:

@@ -20,7 +20,7 @@ class Volumes:
     async def ensure(self, spec: InstanceSpec) -> None:
         """Raises `SpecMismatch` when a volume of this name is not ours."""
         for volume in spec.volumes:
-            component = volume.of or spec.component
+            component = volume.owner_component or spec.component
             name = self._names.volume(spec.app, component, volume.name)
             labels = volume_labels(self._names.owner, spec.app, component)
             # Returns the one that is there, with its own labels, when there is one.

@@ -142,8 +142,8 @@ class MemoryProvider:
     def found_at(self, name: str, host: str) -> str | None:
         """Where the instance finds the host of this name."""
         spec = self._one(name).spec
-        if self._network and host in spec.hosts:
-            return _at(self._network, spec.hosts[host]).address
+        if self._network and host in spec.gateway_hosts:
+            return _at(self._network, spec.gateway_hosts[host]).address
         neighbours = (one for one in self._all.values() if one.spec.app == spec.app and host in one.spec.aliases)
         return next((one.instance.address for one in neighbours), None)
 
@@ -337,7 +337,7 @@ class MemoryProvider:
         if self._images is not None and spec.image not in self._images:
             raise ImageUnavailable(f"No such image: {spec.image}", where=self.info.id, hint="build or pull it first")
         self.networks.add(spec.app)
-        self.volumes |= {f"{spec.app}/{v.of or spec.component}/{v.name}" for v in spec.volumes}
+        self.volumes |= {f"{spec.app}/{v.owner_component or spec.component}/{v.name}" for v in spec.volumes}
         self._made += 1
         created = Instance(
             name=spec.name,

@@ -8,7 +8,7 @@ from alembic import op
 
 from iarnet.store.columns import Moment
 
-# An older version refuses this database, unless this ends with what it knows: "0009_from_0007" only adds to 0007.
+# An older program rejects this schema unless the ID names one that it knows: "0102_from_0100" only adds to 0100.
 revision = ${repr(up_revision)}
 down_revision = ${repr(down_revision)}
 

@@ -7,7 +7,7 @@ import asyncio
 import sys
 from datetime import UTC, datetime
 
-from iarnet.errors import NoRoom
+from iarnet.errors import InsufficientCapacity
 from iarnet.models.lease import Lease
 from iarnet.models.resources import MIB, Resources
 from iarnet.store.base import Store
@@ -20,7 +20,7 @@ async def reserve_many(store: Store, name: str, *, count: int, limit_mib: int) -
     async def one(number: int) -> bool:
         try:
             await store.ledger.reserve([_lease(f"{name}-{number}")], limits)
-        except NoRoom:
+        except InsufficientCapacity:
             return False
         return True
 

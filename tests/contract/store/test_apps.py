@@ -6,7 +6,7 @@ from datetime import UTC, timedelta
 import pytest
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
-from iarnet.models.app import Event, Settings
+from iarnet.models.app import AppOverrides, Event
 from iarnet.models.source import GitSource
 from iarnet.store.sql import SqlStore
 from tests.contract.store.values import GIT, Watch, begin, instance, lease, revision, source, spec
@@ -18,7 +18,7 @@ async def test_what_is_not_there_is_not_found(store: SqlStore) -> None:
     assert refusal.value.hint
     for call in (
         store.apps.set_status("shop", "running"),
-        store.apps.set_settings("shop", Settings()),
+        store.apps.set_settings("shop", AppOverrides()),
         store.apps.set_git("shop", GIT),
         store.apps.set_running("shop", 1, "a" * 40, 1),
     ):
@@ -80,7 +80,7 @@ async def test_an_older_change_cannot_touch_the_app(store: SqlStore) -> None:
 
 async def test_settings_and_source_are_replaced(store: SqlStore) -> None:
     await store.apps.create("shop", GIT)
-    settings = Settings(values={"web.replicas": "2"}, secrets={"web.env.KEY": "shop/web/KEY"})
+    settings = AppOverrides(values={"web.replicas": "2"}, secrets={"web.env.KEY": "shop/web/KEY"})
     moved = GitSource(url="https://example.org/moved.git")
     await store.apps.set_settings("shop", settings)
     await store.apps.set_git("shop", moved)
@@ -91,7 +91,7 @@ async def test_settings_and_source_are_replaced(store: SqlStore) -> None:
 async def test_only_what_nobody_has_used_is_discarded(store: SqlStore, clock: Watch) -> None:
     made = await store.apps.create("shop", GIT)
     clock.advance(1)
-    await store.apps.set_settings("shop", Settings(values={"web.replicas": "2"}))
+    await store.apps.set_settings("shop", AppOverrides(values={"web.replicas": "2"}))
     assert not await store.apps.discard(made), "somebody has set something meanwhile"
     changed = await store.apps.get("shop")
     assert await store.apps.discard(changed)

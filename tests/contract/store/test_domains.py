@@ -37,11 +37,13 @@ def challenge(token: str = "t0ken", host: str = HOST) -> Challenge:
 async def test_a_domain_is_replaced_by_its_host_and_belongs_to_one_app(store: SqlStore) -> None:
     for app in ("shop", "other"):
         await store.apps.create(app, GIT)
-    everything = domain(port=8080, certificate="acme", plain=True, redirect_to="www.example.org", problem="too early")
+    everything = domain(
+        port=8080, certificate="acme", allow_http=True, redirect_to="www.example.org", problem="too early"
+    )
     await store.domains.put(domain())
     await store.domains.put(everything)
     assert await store.domains.get(HOST) == everything
-    foreign = domain("*.example.com", app="other", certificate="given")
+    foreign = domain("*.example.com", app="other", certificate="uploaded")
     await store.domains.put(foreign)
     assert await store.domains.list() == [foreign, everything]
     assert await store.domains.list("shop") == [everything]
@@ -78,7 +80,7 @@ async def test_a_domain_has_the_certificate_that_was_given_last(store: SqlStore)
         await store.domains.put_certificate(one)
     assert await store.domains.certificate(HOST) == renewed
     assert await store.domains.certificates() == [certificate("a.example.org"), renewed]
-    await store.domains.put(domain(plain=True))
+    await store.domains.put(domain(allow_http=True))
     assert await store.domains.certificate(HOST) == renewed, "a change of the domain keeps it"
 
 
@@ -136,7 +138,7 @@ async def test_a_problem_takes_nothing_of_another_change_back(store: SqlStore) -
     hosts = [f"a{number}.example.org" for number in range(20)]
     for host in hosts:
         await store.domains.put(domain(host))
-    changes = (store.domains.put(domain(host, plain=True)) for host in hosts)
+    changes = (store.domains.put(domain(host, allow_http=True)) for host in hosts)
     problems = (store.domains.set_problem(host, "?") for host in hosts)
     await asyncio.gather(*(call for both in zip(changes, problems, strict=True) for call in both))
-    assert all(found.plain for found in await store.domains.list())
+    assert all(found.allow_http for found in await store.domains.list())

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.errors import InvalidInput, NoRoom, NotFound, SpecMismatch
+from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
 from iarnet.models.lease import Place
 from iarnet.models.resources import MIB, Resources
 from iarnet.store.open import open_store
@@ -20,7 +20,7 @@ FOUR = {"box": Resources(memory_bytes=4 * MIB)}
 
 async def test_more_than_there_is_is_refused_with_the_reason(store: SqlStore) -> None:
     await store.ledger.reserve([lease("a", mib=3)], FOUR)
-    with pytest.raises(NoRoom, match="box is short of memory: 2Mi asked, 1Mi free of 4Mi") as refusal:
+    with pytest.raises(InsufficientCapacity, match="box is short of memory: 2Mi asked, 1Mi free of 4Mi") as refusal:
         await store.ledger.reserve([lease("b", mib=2, component="db")], FOUR)
     assert (refusal.value.where, refusal.value.component) == ("box", "db")
     assert refusal.value.hint
@@ -39,13 +39,13 @@ async def test_memory_storage_and_gpu_are_counted_and_cpu_is_not(
     store: SqlStore, asked: Resources, short: str
 ) -> None:
     await store.ledger.reserve([lease("a", resources=Resources(cpu_millis=10**6))], {"box": Resources()})
-    with pytest.raises(NoRoom, match=f"short of {short}"):
+    with pytest.raises(InsufficientCapacity, match=f"short of {short}"):
         await store.ledger.reserve([lease("b", resources=asked)], {"box": Resources(cpu_millis=10**6)})
 
 
 async def test_all_or_none(store: SqlStore) -> None:
     limits = FOUR | {"cloud": Resources(memory_bytes=MIB)}
-    with pytest.raises(NoRoom, match="cloud"):
+    with pytest.raises(InsufficientCapacity, match="cloud"):
         await store.ledger.reserve([lease("a"), lease("b", mib=2, provider_id="cloud")], limits)
     assert await store.ledger.leases() == []
     await store.ledger.reserve([lease("a", mib=2), lease("b", mib=2), lease("c", provider_id="cloud")], limits)
@@ -65,7 +65,7 @@ async def test_the_same_again_is_counted_once(store: SqlStore, clock: Watch) -> 
     await store.ledger.reserve([one], FOUR)
     assert await store.ledger.leases() == [one]
     await store.ledger.reserve([one], {"box": Resources()})
-    with pytest.raises(NoRoom):
+    with pytest.raises(InsufficientCapacity):
         await store.ledger.reserve([lease("a", mib=5)], FOUR)
     await store.ledger.activate("a")
     await store.ledger.activate("a")
@@ -79,7 +79,7 @@ async def test_a_reservation_expires_and_a_lease_in_use_does_not(store: SqlStore
     await store.ledger.reserve([lease("a", mib=2, expires_at=expires), lease("b", mib=2, expires_at=expires)], FOUR)
     await store.ledger.activate("a")
     clock.advance(59.9)
-    with pytest.raises(NoRoom):
+    with pytest.raises(InsufficientCapacity):
         await store.ledger.reserve([lease("c")], FOUR)
     clock.advance(0.1)
     assert [one.id for one in await store.ledger.leases()] == ["a"]
@@ -107,7 +107,7 @@ async def test_an_expired_reservation_comes_back_while_nobody_has_reserved(store
     await store.ledger.reserve([lease("a", mib=4, expires_at=clock.now)], FOUR)
     assert await store.ledger.leases() == []
     await store.ledger.activate("a")
-    with pytest.raises(NoRoom):
+    with pytest.raises(InsufficientCapacity):
         await store.ledger.reserve([lease("b")], FOUR)
 
 

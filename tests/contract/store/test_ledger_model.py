@@ -9,7 +9,7 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
 
-from iarnet.errors import NoRoom, NotFound
+from iarnet.errors import InsufficientCapacity, NotFound
 from iarnet.models.lease import Lease, Place
 from iarnet.models.resources import Resources
 from iarnet.store.base import Store
@@ -50,7 +50,7 @@ class LedgerMachine(RuleBasedStateMachine):
         limits = {self.mine + provider: limit for provider in ("box", "cloud")}
         try:
             self._run(self.store.ledger.reserve(list(leases.values()), limits))
-        except NoRoom:
+        except InsufficientCapacity:
             assert not fits
             return
         assert fits

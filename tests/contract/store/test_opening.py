@@ -9,25 +9,15 @@ from pathlib import Path
 import pytest
 from alembic.autogenerate import compare_metadata
 from alembic.runtime.migration import MigrationContext
-from sqlalchemy import Connection, bindparam, make_url, text
+from sqlalchemy import Connection, make_url, text
 
-from iarnet.errors import InvalidConfig, Missing, StoreUnavailable
-from iarnet.models.traffic import Backend, Route
-from iarnet.store.alembic_runner import migrate
-from iarnet.store.columns import Moment
+from iarnet.errors import InvalidConfig, PrerequisiteMissing, StoreUnavailable
 from iarnet.store.open import database_at, open_store
 from iarnet.store.sqlite import Sqlite
 from iarnet.store.tables import metadata
 from iarnet.store.upgrade import HEAD
 from tests.contract.postgres import empty, execute
 from tests.contract.store.values import GIT, Watch
-
-SHOP_OF_0001 = text(
-    'INSERT INTO apps (name, title, git, status, settings, "commit", revision, epoch, created_at, updated_at)'
-    " VALUES ('shop', 'My shop', :git, 'running', '{}', NULL, 3, 5, :now, :now)"
-).bindparams(bindparam("now", type_=Moment))
-
-PORT_OF_0005 = text("INSERT INTO ports (provider_id, port, app, key) VALUES ('box', :port, 'shop', :key)")
 
 
 async def test_what_was_written_is_there_after_opening_again(url: str, clock: Watch) -> None:
@@ -79,35 +69,15 @@ async def test_the_migrations_make_what_the_tables_say(url: str, clock: Watch) -
     await database.aclose()
 
 
-async def test_a_database_of_the_first_version_keeps_what_it_holds(url: str, clock: Watch) -> None:
+@pytest.mark.parametrize("older", ["0001", "0007_from_0006"])
+async def test_database_of_a_development_build_is_rejected_unchanged(url: str, clock: Watch, older: str) -> None:
+    await migrated(url, clock, older)
+    with pytest.raises(InvalidConfig, match=rf"earlier development build \(schema {older}\)"):
+        await open_store(url, clock)
     database = database_at(url)
-    await database.write(lambda connection: migrate(connection, to="0001"))
-    values = {"git": '{"url": "https://example.org/shop.git"}', "now": clock.now}
-    await database.write(lambda connection: connection.execute(SHOP_OF_0001, values))
+    query = text("SELECT version_num, name FROM alembic_version, apps")
+    assert await database.read(lambda connection: tuple(connection.execute(query).one())) == (older, "shop")
     await database.aclose()
-    store = await open_store(url, clock)
-    app = await store.apps.get("shop")
-    assert (app.title, app.git, app.revision, app.created_at) == ("My shop", GIT, 3, clock.now)
-    assert await store.traffic.version() == 0
-    await store.traffic.put_route(Route(id="all", app="shop", component="web", to=(Backend(component="api"),)))
-    await store.apps.delete("shop")
-    assert await store.traffic.routes() == []
-    await store.aclose()
-
-
-async def test_ports_published_so_far_keep_their_transport(url: str, clock: Watch) -> None:
-    database = database_at(url)
-    await database.write(lambda connection: migrate(connection, to="0005"))
-    keys = {53: "dns/53/udp", 8080: "web/80/tcp", 9090: "odd"}
-    rows = [{"port": port, "key": key} for port, key in keys.items()]
-    await database.write(lambda connection: connection.execute(PORT_OF_0005, rows))
-    await database.aclose()
-    store = await open_store(url, clock)
-    held = {(53, "udp"): "dns/53/udp", (8080, "tcp"): "web/80/tcp", (9090, "tcp"): "odd"}
-    assert await store.ledger.ports("box") == {place: ("shop", key) for place, key in held.items()}
-    assert await store.ledger.claim_port("box", "other", "dns/53/tcp", (53, "tcp"))
-    assert not await store.ledger.claim_port("box", "other", "dns/53/udp", (53, "udp"))
-    await store.aclose()
 
 
 @pytest.mark.parametrize("newer", ["9999", "9999_from_9998"])
@@ -163,7 +133,7 @@ async def test_the_file_is_for_its_owner_only(tmp_path: Path, clock: Watch) -> N
 
 async def test_a_folder_that_cannot_be_made_is_named(tmp_path: Path, clock: Watch) -> None:
     (tmp_path / "file").touch()
-    with pytest.raises(Missing) as refusal:
+    with pytest.raises(PrerequisiteMissing) as refusal:
         await open_store(f"sqlite:///{tmp_path}/file/iarnet.db", clock)
     assert refusal.value.where == f"{tmp_path}/file/iarnet.db"
 

@@ -12,10 +12,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from hypothesis.stateful import run_state_machine_as_test as run_machine
 
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, NotFound, SpecMismatch, StaleEpoch
-from iarnet.models.app import App, Event, Revision, Settings
+from iarnet.models.app import App, AppOverrides, Event, Revision
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.source import GitSource
-from iarnet.models.workflow_io import Begin, Deployment, Progress
+from iarnet.models.workflow_io import BeginInput, Deployment, Progress
 from iarnet.store.base import Store
 from iarnet.store.deployments import STATUS, SUPERSEDED
 from iarnet.store.open import open_store
@@ -92,7 +92,7 @@ class StoreMachine(RuleBasedStateMachine):
         if again and self.changes:
             known = self.changes[data.draw(st.sampled_from(sorted(self.changes)))]
             app, run = known.app, known.run_id
-        begin = Begin(app=app, cause=cause, workflow_id=f"change.{app}", run_id=run, git=git)
+        begin = BeginInput(app=app, cause=cause, workflow_id=f"change.{app}", run_id=run, git=git)
         known_run = next((each for each in self.changes.values() if each.run_id == run), None)
         expected = None if known_run else self._taken(app, git) if git else self._absent(app)
         with self._refused(expected):
@@ -129,7 +129,7 @@ class StoreMachine(RuleBasedStateMachine):
 
     @rule(name=APPS, values=st.dictionaries(st.sampled_from(["web.replicas", "web.env.A"]), st.sampled_from("12")))
     def set_settings(self, name: str, values: dict[str, str]) -> None:
-        app, settings = self.mine + name, Settings(values=values)
+        app, settings = self.mine + name, AppOverrides(values=values)
         with self._refused(self._absent(app)):
             self._run(self.store.apps.set_settings(app, settings))
             self._change(app, settings=settings)
@@ -244,7 +244,7 @@ class StoreMachine(RuleBasedStateMachine):
             return self.apps[app]
         return known
 
-    def _begun(self, begin: Begin) -> Deployment:
+    def _begun(self, begin: BeginInput) -> Deployment:
         app = self._created(begin.app, begin.git, "") if begin.git else self.apps[begin.app]
         before = [each for each in self.changes.values() if each.app == app.name]
         for each in before:

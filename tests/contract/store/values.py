@@ -11,7 +11,7 @@ from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.source import GitSource, Source
-from iarnet.models.workflow_io import Begin
+from iarnet.models.workflow_io import BeginInput
 
 GIT = GitSource(url="https://example.org/shop.git")
 COMMIT, TREE = "a" * 40, "b" * 40
@@ -33,9 +33,9 @@ class Watch:
         self.now += timedelta(seconds=seconds)
 
 
-def begin(**values: Any) -> Begin:
+def begin(**values: Any) -> BeginInput:
     """Of a run of its own unless `run_id` is given."""
-    return Begin(
+    return BeginInput(
         **{"app": "shop", "cause": "deploy", "workflow_id": "change.shop", "run_id": f"run-{next(_runs)}"} | values
     )
 

@@ -7,7 +7,7 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.builds import AT_ONCE, LINES_KEPT, Building
 from iarnet.builds.base import Builder
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import Build
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.plan import Operation
@@ -59,7 +59,7 @@ def building(builder: Builder, save: Callable[[tuple[str, ...]], None] = lambda 
 async def build(at: Building, alive: Callable[[], None] = lambda: None) -> None:
     request = BuildRequest(app="shop", component="web", tree="t", build=Build(context="."), image="i")
     operation = Operation(id="b", kind="build", build=request)
-    effect = Effect(app="shop", deployment_id="d", epoch=1, operation=operation)
+    effect = OperationInput(app="shop", deployment_id="d", epoch=1, operation=operation)
     environment = ActivityEnvironment()
     environment.on_heartbeat = lambda *details: alive()
     await environment.run(at.build_image, effect)

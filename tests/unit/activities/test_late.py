@@ -8,7 +8,7 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.instances import Deploying
 from iarnet.errors import StaleEpoch
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import HealthCheck
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import AppNetwork, ServedPort
@@ -20,9 +20,9 @@ from tests.stores import new_store
 NETWORK = AppNetwork(address="10.210.8.1", subnet="10.210.8.0/26")
 
 
-def effect(epoch: int, kind: str, **values: Any) -> Effect:
+def effect(epoch: int, kind: str, **values: Any) -> OperationInput:
     operation = Operation.model_validate({"id": kind, "kind": kind, "provider_id": "box"} | values)
-    return Effect(app="shop", deployment_id=f"shop.{epoch}", epoch=epoch, operation=operation)
+    return OperationInput(app="shop", deployment_id=f"shop.{epoch}", epoch=epoch, operation=operation)
 
 
 async def test_users_stay_with_what_a_newer_change_has_deployed(tmp_path: Path) -> None:

@@ -22,10 +22,10 @@ from iarnet.analysis.corrections import apply_corrections
 from iarnet.analysis.engine import analyze
 from iarnet.analysis_service.local import BuiltIn
 from iarnet.builds.unavailable import AbsentBuilder
-from iarnet.errors import InvalidInput, MissingSetting, NoRoom, ProviderUnavailable
+from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, ProviderUnavailable
 from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import Outcome, Prepare
-from iarnet.models.app import AppStatus, Settings
+from iarnet.models.activity_io import FinishInput, PrepareInput
+from iarnet.models.app import AppOverrides, AppStatus
 from iarnet.models.placement import Placement
 from iarnet.models.plan import Cause, Plan
 from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
@@ -33,7 +33,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.traffic import Endpoint
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
-    Begin,
+    BeginInput,
     ChangeRequest,
     ComponentProgress,
     DeploymentStatus,
@@ -123,11 +123,11 @@ class World:
         [change] = asked.changes
         return change
 
-    async def begin(self, request: ChangeRequest, **more: Any) -> Prepare:
-        begin = Begin(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
-        return Prepare(deployment=await self.run(self.recording.begin_change, begin), request=request, **more)
+    async def begin(self, request: ChangeRequest, **more: Any) -> PrepareInput:
+        begin = BeginInput(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
+        return PrepareInput(deployment=await self.run(self.recording.begin_change, begin), request=request, **more)
 
-    async def plan(self, asked: Prepare) -> Plan:
+    async def plan(self, asked: PrepareInput) -> Plan:
         return await self.run(self.planning.prepare_change, asked)
 
     async def carry_out(self, request: ChangeRequest) -> Plan:
@@ -147,7 +147,7 @@ class World:
         progress = Progress(app="shop", revision=plan.revision, components=tuple(rows))
         await self.run(
             self.recording.finish_change,
-            Outcome(deployment=deployment, kind="deploy", status="succeeded", progress=progress),
+            FinishInput(deployment=deployment, kind="deploy", status="succeeded", progress=progress),
         )
         return plan
 
@@ -212,7 +212,7 @@ async def test_what_ran_is_started_and_scaled_as_it_was(world: World, tmp_path: 
     """A commit that was only imported, and a setting that nobody has deployed, wait for a deployment."""
     await world.see(one="active")
     await deploy_and_import_another(world, tmp_path)
-    await world.store.apps.set_settings("shop", Settings(values={"web.env.LATER": "1"}))
+    await world.store.apps.set_settings("shop", AppOverrides(values={"web.env.LATER": "1"}))
 
     started = await world.carry_out(ChangeRequest(app="shop", cause="start", revision=1))
     assert (started.revision, [kept.instance for kept in started.kept]) == (1, ["iarnet-shop-web-r1-0"])
@@ -296,7 +296,7 @@ async def test_what_a_deployment_has_left_out_nobody_else_brings(world: World, t
         "old",
         "new",
     ]
-    await world.store.apps.set_settings("shop", Settings())
+    await world.store.apps.set_settings("shop", AppOverrides())
     assert {*await operations()} == {("deploy", "api"), ("deploy", "new"), ("remove", "api"), ("remove", "old")}
 
 
@@ -313,7 +313,7 @@ async def test_data_stays_where_it_is_whatever_was_tried_in_vain(world: World, t
     await planned(worker("mistake"))
     renamed = worker("store", volumes="['data:/data']")
     plan = await planned(renamed)
-    assert [v.of for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
     with pytest.raises(InvalidInput, match="store takes over the data of db"):
         await planned(renamed, components=("store",))
 
@@ -328,9 +328,9 @@ async def test_who_comes_back_has_the_data_that_it_had_taken_over(world: World, 
         asked = await world.begin(ChangeRequest(app="shop"))
         plan = await world.plan(asked)
         progress = Progress(app="shop", revision=plan.revision)
-        outcome = Outcome(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
+        outcome = FinishInput(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
         await world.run(world.recording.finish_change, outcome)
-    assert [v.of for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
 
 
 @pytest.mark.parametrize("asked", ["heal", "recover", "migrate"])
@@ -343,7 +343,7 @@ async def test_what_was_to_end_is_not_brought_back_when_its_change_is_lost(
     await world.bring(application(tmp_path / "repository", worker("web")))
     await world.carry_out(ChangeRequest(app="shop"))
     await world.run(
-        world.recording.begin_change, Begin(app="shop", cause=lost, workflow_id="change.shop", run_id="lost")
+        world.recording.begin_change, BeginInput(app="shop", cause=lost, workflow_id="change.shop", run_id="lost")
     )
     assert await world.asked_for(asked) == ("StopApp", None)
     events = [event for event in await world.store.facts.events("shop") if event.kind.startswith("deletion.")]
@@ -379,9 +379,9 @@ async def test_a_change_ends_with_a_note_about_a_port_that_somebody_else_has(wor
 
     await world.store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
     recording = Recording(world.store, always(OWNER), "localhost", clock, unnamed, Hindered())
-    begin = Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="1")
+    begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="1")
     deployment = await world.run(recording.begin_change, begin)
-    outcome = Outcome(
+    outcome = FinishInput(
         deployment=deployment, kind="stop", status="succeeded", progress=Progress(app="shop"), notes=("a",)
     )
     ended = await world.run(recording.finish_change, outcome)
@@ -393,7 +393,7 @@ async def test_nowhere_to_go_is_said(world: World, tmp_path: Path) -> None:
     await world.bring(application(tmp_path / "repository", worker("web")))
     await world.carry_out(ChangeRequest(app="shop"))
     await world.see(one="unreachable")
-    with pytest.raises(NoRoom):
+    with pytest.raises(InsufficientCapacity):
         await world.carry_out(ChangeRequest(app="shop", cause="migrate", avoid_providers=("one",)))
     assert [i.name for i in await world.store.instances.list(app="shop")] == ["iarnet-shop-web-r1-0"]
 
@@ -418,13 +418,13 @@ async def test_the_way_back_waits_for_the_only_provider(world: World, tmp_path: 
     await world.see(one="active")
     await world.bring(application(tmp_path / "repository", worker("web")))
     await world.carry_out(ChangeRequest(app="shop"))
-    back = await world.begin(ChangeRequest(app="shop", revision=1), compensation=True, undoes=2)
+    back = await world.begin(ChangeRequest(app="shop", revision=1), compensation=True, reverted_revision=2)
     await world.see(one="unreachable")
     with pytest.raises(ProviderUnavailable, match="No provider can take web") as caught:
         await world.plan(back)
     assert caught.value.where == "one"
     elsewhere = back.request.model_copy(update={"avoid_providers": ("one",)})
-    with pytest.raises(NoRoom):
+    with pytest.raises(InsufficientCapacity):
         await world.plan(back.model_copy(update={"request": elsewhere}))
     await world.see(one="active")
     plan = await world.plan(back)
@@ -445,7 +445,7 @@ async def test_a_first_deployment_that_was_undone_without_its_provider_does_not_
     plan = await world.plan(asked)
     await world.store.instances.intend(next(op.spec for op in plan.operations if op.spec), "one")
     progress = Progress(app="shop", revision=plan.revision if planned else 0)
-    outcome = Outcome(deployment=asked.deployment, kind="deploy", status=status, progress=progress)
+    outcome = FinishInput(deployment=asked.deployment, kind="deploy", status=status, progress=progress)
     await world.run(world.recording.finish_change, outcome)
     assert (await world.store.apps.get("shop")).status == after
 
@@ -469,10 +469,10 @@ async def test_who_reads_that_a_change_has_ended_knows_what_runs(
 async def test_the_end_is_recorded_of_a_change_whose_app_went_with_its_import(world: World) -> None:
     source = GitSource(url="https://example.org/gone.git")
     begun = await world.store.facts.begin(
-        Begin(app="gone", cause="deploy", workflow_id="change.gone", run_id="r", git=source)
+        BeginInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="r", git=source)
     )
     assert await world.store.apps.discard(await world.store.apps.get("gone"), "r")
-    outcome = Outcome(deployment=begun, kind="deploy", status="failed", progress=Progress(app="gone"))
+    outcome = FinishInput(deployment=begun, kind="deploy", status="failed", progress=Progress(app="gone"))
     await world.run(world.recording.finish_change, outcome)
     assert (await world.store.facts.deployment(begun.id)).status == "failed"
 
@@ -481,9 +481,9 @@ async def test_what_is_missing_may_be_given_one_by_one(world: World, tmp_path: P
     await world.see(one="active")
     needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
     await world.bring(repository(tmp_path / "repository", compose_DOT_yaml=needs))
-    with pytest.raises(MissingSetting) as refused:
+    with pytest.raises(MissingVariable) as refused:
         await world.carry_out(ChangeRequest(app="shop"))
     assert "--set web.env.A=VALUE --set web.env.B=VALUE" in refused.value.hint
-    with pytest.raises(MissingSetting, match="web needs B,"):
+    with pytest.raises(MissingVariable, match="web needs B,"):
         await world.carry_out(ChangeRequest(app="shop", settings={"web.env.A": "1"}))
     assert (await world.carry_out(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations

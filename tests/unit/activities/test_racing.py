@@ -17,7 +17,7 @@ from iarnet.analysis.engine import analyze
 from iarnet.analysis_service.local import BuiltIn
 from iarnet.builds.unavailable import AbsentBuilder
 from iarnet.errors import PortTaken
-from iarnet.models.activity_io import Prepare
+from iarnet.models.activity_io import PrepareInput
 from iarnet.models.component import Component, Port
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, Deployment, ImportRequest
@@ -75,7 +75,7 @@ async def test_an_import_that_ends_meanwhile_does_not_change_what_is_deployed(
     later = await run(sourcing.import_source, ImportRequest(app="shop"))
     assert later.commit != analysed.commit
     revising = Revising(store, sources, secrets, lambda *_: "", apply_corrections, lambda: NOW)
-    prepare = Prepare(deployment=deployment(), request=Request(app="shop"), commit=analysed.commit, dry_run=True)
+    prepare = PrepareInput(deployment=deployment(), request=Request(app="shop"), commit=analysed.commit, dry_run=True)
     revision = (await revising.target(prepare)).revision
     assert (revision.commit, [c.name for c in revision.components]) == (analysed.commit, ["one"])
 

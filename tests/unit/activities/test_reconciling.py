@@ -20,7 +20,7 @@ from iarnet.models.reconciliation import Finding, Reconciliation
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import AppNetwork
-from iarnet.models.workflow_io import Begin, ChangeRequest, Progress
+from iarnet.models.workflow_io import BeginInput, ChangeRequest, Progress
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
@@ -76,7 +76,7 @@ class World:
         """An app that runs, as a change leaves it."""
         await self.store.apps.create(name, GIT)
         begun = await self.store.facts.begin(
-            Begin(app=name, cause="deploy", workflow_id=f"change.{name}", run_id=str(clock()))
+            BeginInput(app=name, cause="deploy", workflow_id=f"change.{name}", run_id=str(clock()))
         )
         for component in components:
             await self.make(name, component, epoch=begun.epoch)
@@ -204,7 +204,7 @@ async def test_an_app_that_is_deployed_meanwhile_keeps_what_its_change_adopts(wo
     async def deploy() -> None:
         await world.store.apps.create("gone", GIT)
         begun = await world.store.facts.begin(
-            Begin(app="gone", cause="deploy", workflow_id="change.gone", run_id="again")
+            BeginInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="again")
         )
         await world.make("gone", "web", epoch=begun.epoch + 5)
 
@@ -229,7 +229,7 @@ async def test_a_change_that_has_begun_meanwhile_is_seen(world: World) -> None:
 
     async def begun(order: Reconciliation) -> object:
         found = await look(order)
-        await world.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="two"))
+        await world.store.facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="two"))
         return found
 
     world.reconciling._look = begun  # type: ignore[method-assign, assignment]
@@ -317,10 +317,10 @@ async def test_what_is_lost_is_left_to_its_watch_at_first(world: World) -> None:
     await world.deployed("shop", "web")
     world.provider.lose("iarnet-shop-web-r1-0")
     world.open = {"watch.shop"}
-    findings = await world.run(looks=2)
+    findings = await world.run(max_passes=2)
     assert told(findings) == [("heal", "iarnet-shop-web-r1-0", "left")]
     assert is_unfinished(findings)
-    assert told(await world.run(looks=1)) == [("heal", "iarnet-shop-web-r1-0", "done")]
+    assert told(await world.run(max_passes=1)) == [("heal", "iarnet-shop-web-r1-0", "done")]
     assert [(c.app, c.cause, c.fetch) for c in world.changes] == [("shop", "heal", False)]
     world.busy = {"shop"}
     assert told(await world.run()) == [("heal", "iarnet-shop-web-r1-0", "left")]
@@ -331,7 +331,7 @@ async def test_what_its_provider_was_forgotten_with_runs_on(world: World) -> Non
     await world.deployed("shop", "web")
     await world.store.instances.forget("iarnet-shop-web-r1-0", HERE)
     world.open = {"watch.shop"}
-    assert told(await world.run(looks=2)) == [("heal", "iarnet-shop-web-r1-0", "done")]
+    assert told(await world.run(max_passes=2)) == [("heal", "iarnet-shop-web-r1-0", "done")]
     assert [(c.app, c.cause) for c in world.changes] == [("shop", "heal")]
     assert await world.there() == {"iarnet-shop-web-r1-0"}
 
@@ -346,7 +346,7 @@ async def test_what_was_stopped_while_it_could_not_be_reached_is_stopped(world: 
 async def test_an_app_whose_change_was_terminated_is_recovered(world: World) -> None:
     """Before it had a plan: only then its watch hears of it."""
     await world.store.apps.create("shop", GIT)
-    await world.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="gone"))
+    await world.store.facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="gone"))
     world.open = {"change.shop"}
     assert await world.run() == ()
     world.open.clear()

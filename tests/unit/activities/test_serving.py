@@ -61,7 +61,7 @@ def test_a_provider_that_the_app_leaves_closes() -> None:
 def test_what_stays_and_is_served_now_is_led_to() -> None:
     there = scene()
     serving, _ = there.serving("p", [component(DB), component(FAR)], {}, None)
-    assert [port.slot for port in serving.after] == [0, 1]
+    assert [port.address_index for port in serving.after] == [0, 1]
     kept = [Kept(instance=f"iarnet-shop-{c}-r1-0", component=c, provider_id="p", reason="") for c in ("db", "worker")]
     assert there.complete({"p": serving}, kept, None)["p"].admits == ("iarnet-shop-db-r1-0",)
 

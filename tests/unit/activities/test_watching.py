@@ -39,7 +39,7 @@ async def test_what_kept_failing_and_is_well_again_runs(tmp_path: Path, before: 
     watching = Watching(store, providers, NodeMonitors(unwatched), gateways, cast(Client, None), secrets, clock)
     await store.apps.create("shop", GitSource(url="https://example.org/shop"))
     await store.apps.set_status("shop", before)
-    await watching.recovered("shop")
+    await watching.mark_recovered("shop")
     assert (await store.apps.get("shop")).status == after
     assert [event.kind for event in await store.facts.events("shop")] == ["app.recovered"] * (before == "degraded")
     await store.aclose()

@@ -35,7 +35,7 @@ def test_what_we_build_says_how(name: str) -> None:
     for component in analyze(FolderTree(EXAMPLES / name), ECOSYSTEMS).components:
         if component.image is None:
             assert component.build is not None
-            assert bool(component.build.recipe) != bool(component.build.dockerfile), component.name
+            assert bool(component.build.dockerfile_inline) != bool(component.build.dockerfile), component.name
 
 
 def test_each_expectation_has_its_example() -> None:
@@ -46,7 +46,7 @@ def found(name: str) -> dict[str, Any]:
     """Without the text of recipes, which has tests of its own, and what changes with every edit of the example."""
     result = document(analyze(FolderTree(EXAMPLES / name), ECOSYSTEMS))
     for component in result["components"]:
-        component.get("build", {}).pop("recipe", None)
+        component.get("build", {}).pop("dockerfile_inline", None)
     return {key: result[key] for key in ("components", "dag", "warnings")}
 
 

@@ -1,7 +1,16 @@
 """An analysis in which everything is said that can be."""
 
 from iarnet.models.analysis import Analysis, Evidence, Warning
-from iarnet.models.component import Build, Component, Ejection, EnvVar, HealthCheck, Limits, Port, Volume
+from iarnet.models.component import (
+    Build,
+    CircuitBreakerLimits,
+    Component,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+    Volume,
+)
 from iarnet.models.container import Container, File, Ulimit
 from iarnet.models.edge import Edge
 from iarnet.models.resources import MIB, Resources
@@ -15,10 +24,10 @@ API = Component(
     build=Build(
         context="orders",
         dockerfile="orders/Dockerfile",
-        recipe="FROM scratch",
+        dockerfile_inline="FROM scratch",
         target="run",
         args={"A": "", "B": "2"},
-        added=(("a", "/a"), ("b", "/b")),
+        overlay=(("a", "/a"), ("b", "/b")),
     ),
     entrypoint=(),
     command=("serve", ""),
@@ -30,10 +39,10 @@ API = Component(
         EnvVar(name="C", required=True),
     ),
     health=HealthCheck(type="grpc", path="", service="", port=81, command=("a",), interval_s=0.5, retries=7),
-    limits=Limits(connections=1, pending=2, requests=3, retries=4),
-    ejection=Ejection(after=2, for_s=1.5, percent=7),
+    limits=CircuitBreakerLimits(connections=1, pending=2, requests=3, retries=4),
+    ejection=OutlierDetection(after=2, for_s=1.5, percent=7),
     resources=Resources(cpu_millis=0, memory_bytes=3 * MIB, storage_bytes=5 * MIB, gpu_millis=500),
-    volumes=(Volume(name="data", path="/data", read_only=True, of="db"),),
+    volumes=(Volume(name="data", path="/data", read_only=True, owner_component="db"),),
     replicas=0,
     user="1000:1000",
     capabilities=("CHOWN",),
@@ -42,10 +51,10 @@ API = Component(
     files=(File(name="a", path="/etc/a", value="", mode=0, uid=5, gid=6), File(name="b", path="/b", secret="s")),
     container=Container(
         network="none",
-        hosts={"a": "10.0.0.1"},
+        extra_hosts={"a": "10.0.0.1"},
         dns=("1.1.1.1",),
         init=False,
-        stop_s=1.5,
+        stop_grace_period_s=1.5,
         tmpfs={"/tmp": "size=1m"},
         shm_bytes=64 * MIB,
         pids=7,

@@ -24,7 +24,7 @@ from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.source import GitSource, Source
-from iarnet.models.workflow_io import Begin, ComponentProgress, Progress, ReplayReport
+from iarnet.models.workflow_io import BeginInput, ComponentProgress, Progress, ReplayReport
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
@@ -156,7 +156,7 @@ async def shop(services: Services) -> Services:
     """An app of two components that was deployed: `web` runs and is published, `db` has ended."""
     store, now = services.store, services.clock()
     await store.apps.create("shop", GIT, "Web Shop")
-    begun = await store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1"))
+    begun = await store.facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1"))
     await store.facts.save_source(Source(app="shop", git=GIT, commit=COMMIT, tree=TREE, fetched_at=now))
     warning = Warning(code="guess", message="a guess", file="Procfile", line=2)
     analysis = Analysis(tree=TREE, components=(WEB, DB), edges=EDGES, warnings=(warning,))

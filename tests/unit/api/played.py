@@ -19,7 +19,7 @@ from iarnet.models.source import Source
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
-    Begin,
+    BeginInput,
     ChangeRequest,
     ChangeResult,
     ImportRequest,
@@ -59,7 +59,7 @@ class Facts:
         return AnalyzeResult(app=request.app, tree=TREE, components=names, edges=len(analysis.edges), cached=False)
 
     @activity.defn
-    async def change(self, request: ChangeRequest, begin: Begin) -> ChangeResult:
+    async def change(self, request: ChangeRequest, begin: BeginInput) -> ChangeResult:
         begun = await self.store.facts.begin(begin)
         progress = Progress(app=request.app, deployment_id=begun.id, status="succeeded")
         await self.store.facts.finish(begun.id, "succeeded", progress, None)
@@ -91,7 +91,7 @@ class PlanChange:
 
 async def _change(request: ChangeRequest) -> ChangeResult:
     info = workflow.info()
-    begin = Begin(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
+    begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
     return await workflow.execute_activity_method(Facts.change, args=[request, begin], **SOON)
 
 

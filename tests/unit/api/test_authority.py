@@ -21,4 +21,4 @@ async def test_its_certificate_is_for_everybody_who_may_ask(
 
 async def test_where_nothing_signs_that_is_said(client: httpx.AsyncClient) -> None:
     answer = await client.get("/api/v1/authority")
-    assert (answer.status_code, answer.json()["code"]) == (503, "Missing")
+    assert (answer.status_code, answer.json()["code"]) == (503, "PrerequisiteMissing")

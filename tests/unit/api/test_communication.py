@@ -11,7 +11,7 @@ import pytest
 from api.app import create_app
 from api.context import Services
 from iarnet.errors import GatewayUnavailable
-from iarnet.models.component import Component, Ejection, Limits, Port
+from iarnet.models.component import CircuitBreakerLimits, Component, OutlierDetection, Port
 from iarnet.models.traffic import Backend, Breaker, Endpoint, EndpointLoad, Route, Service
 from tests.unit.api.conftest import BASE, COMMIT, TOKEN
 from tests.unit.api.recording import RecordingGateway
@@ -287,8 +287,8 @@ async def test_without_a_gateway_nothing_is_led_and_everything_can_be_looked_at(
     headers = {"Authorization": f"Bearer {TOKEN}"}
     before = await stored(shop)
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE, headers=headers) as client:
-        await refused(await client.post(f"{V1}/routes", json=route()), 503, "Missing")
-        await refused(await client.put(f"{V1}/endpoints/{OURS}", json={"weight": 1}), 503, "Missing")
+        await refused(await client.post(f"{V1}/routes", json=route()), 503, "PrerequisiteMissing")
+        await refused(await client.put(f"{V1}/endpoints/{OURS}", json={"weight": 1}), 503, "PrerequisiteMissing")
         found = (await client.get(f"{V1}/endpoints")).json()
         assert len((await client.get(f"{V1}/routes")).json()["routes"]) == 2
     assert (found["problem"], len(found["endpoints"])) == ("no gateway runs on this node", 3)
@@ -327,7 +327,7 @@ async def test_limits_are_shown_with_what_they_do(
     client: httpx.AsyncClient, shop: Services, gateway: RecordingGateway
 ) -> None:
     services = await shop.store.traffic.services("shop")
-    bounds = {"limits": Limits(requests=9), "ejection": Ejection()}
+    bounds = {"limits": CircuitBreakerLimits(requests=9), "ejection": OutlierDetection()}
     await shop.store.traffic.serve("shop", "memory", [service.model_copy(update=bounds) for service in services])
     gateway.full = [Breaker(service="shop/web/80/tcp", full=("requests",), refused_total=3)]
     gateway.busy = [EndpointLoad(instance=OURS, healthy=False, ejected=True)]

@@ -27,7 +27,7 @@ def body(**changed: Any) -> dict[str, Any]:
 
 def given(*hosts: str, **values: int) -> dict[str, Any]:
     chain, key = SIGNER.sign(*(hosts or (HOST,)), **values)
-    return {"certificate": "given", "chain": chain, "key": key}
+    return {"certificate": "uploaded", "chain": chain, "key": key}
 
 
 async def refused(answer: httpx.Response, status: int, code: str) -> dict[str, Any]:
@@ -42,13 +42,20 @@ async def refused(answer: httpx.Response, status: int, code: str) -> dict[str, A
 async def test_a_domain_comes_changes_and_goes(client: httpx.AsyncClient, shop: Services, base: str) -> None:
     made = await client.post(base, json=body(host="Shop.Example.org."))
     assert made.status_code == 201, made.text
-    expected = {"host": HOST, "app": "shop", "component": "web", "port": 80, "certificate": "none", "plain": False}
+    expected = {
+        "host": HOST,
+        "app": "shop",
+        "component": "web",
+        "port": 80,
+        "certificate": "none",
+        "allow_http": False,
+    }
     expected |= {"redirect_to": None, "url": "http://shop.example.org", "state": "ready", "problem": ""}
     expected |= {"warning": "", "issuer": "", "not_before": None, "not_after": None}
     assert made.json() == expected
     assert (await client.get(base, params={"app": "shop"})).json() == {"domains": [expected]}
-    changed = await client.put(f"{base}/{HOST}", json={k: v for k, v in body(plain=True).items() if k != "host"})
-    assert (changed.status_code, changed.json()) == (200, expected | {"plain": True})
+    changed = await client.put(f"{base}/{HOST}", json={k: v for k, v in body(allow_http=True).items() if k != "host"})
+    assert (changed.status_code, changed.json()) == (200, expected | {"allow_http": True})
     assert (await client.delete(f"{base}/{HOST}")).status_code == 204
     assert await shop.store.domains.list() == []
     await refused(await client.delete(f"{base}/{HOST}"), 404, "NotFound")
@@ -64,10 +71,10 @@ async def test_a_domain_comes_changes_and_goes(client: httpx.AsyncClient, shop: 
         ({"component": "wed"}, 400, "InvalidComponent", "component"),
         ({"component": "db"}, 400, "InvalidComponent", "component"),
         ({"port": 81}, 400, "InvalidComponent", "component"),
-        ({"certificate": "given"}, 400, "InvalidInput", "chain"),
-        ({"certificate": "given", "chain": "x"}, 400, "InvalidInput", "key"),
-        ({"certificate": "own", "chain": "x", "key": "y"}, 400, "InvalidInput", "certificate"),
-        ({"certificate": "given", "chain": "x", "key": "y"}, 422, "InvalidCertificate", "chain"),
+        ({"certificate": "uploaded"}, 400, "InvalidInput", "chain"),
+        ({"certificate": "uploaded", "chain": "x"}, 400, "InvalidInput", "key"),
+        ({"certificate": "internal", "chain": "x", "key": "y"}, 400, "InvalidInput", "certificate"),
+        ({"certificate": "uploaded", "chain": "x", "key": "y"}, 422, "InvalidCertificate", "chain"),
         ({"host": "*.example.org", "certificate": "acme"}, 400, "InvalidInput", "certificate"),
         ({"redirect_to": HOST}, 400, "InvalidInput", "redirect_to"),
         ({"redirect_to": "*.example.org"}, 400, "InvalidInput", "redirect_to"),
@@ -122,7 +129,7 @@ async def test_what_the_gateway_refuses_is_taken_back(client: httpx.AsyncClient,
     await refused(
         await client.post(V1, json=body(host="b.example.org", **given("b.example.org"))), 422, "GatewayRefused"
     )
-    changed = {k: v for k, v in body(plain=True).items() if k != "host"}
+    changed = {k: v for k, v in body(allow_http=True).items() if k != "host"}
     await refused(await client.put(f"{V1}/{HOST}", json=changed), 422, "GatewayRefused")
     await refused(await client.delete(f"{V1}/{HOST}"), 422, "GatewayRefused")
     assert await shop.store.domains.list() == [
@@ -134,7 +141,7 @@ async def test_what_the_gateway_refuses_is_taken_back(client: httpx.AsyncClient,
 async def test_without_a_gateway_there_are_no_names(app: FastAPI, client: httpx.AsyncClient, shop: Services) -> None:
     app.state.services = replace(shop, gateway=None)
     assert (await client.get(V1)).json() == {"domains": []}
-    await refused(await client.post(V1, json=body()), 503, "Missing")
+    await refused(await client.post(V1, json=body()), 503, "PrerequisiteMissing")
 
 
 @pytest.mark.parametrize(
@@ -145,8 +152,8 @@ async def test_without_a_gateway_there_are_no_names(app: FastAPI, client: httpx.
         ({}, 90, {}, "ready", "", ""),
         ({"problem": "no answer"}, 20, {}, "ready", "", "no answer"),
         ({"problem": "no answer"}, -1, {}, "failed", "no answer", ""),
-        ({"certificate": "given"}, 10, {}, "ready", "", "give a new one"),
-        ({"certificate": "given"}, -1, {}, "failed", "ended at", ""),
+        ({"certificate": "uploaded"}, 10, {}, "ready", "", "give a new one"),
+        ({"certificate": "uploaded"}, -1, {}, "failed", "ended at", ""),
         ({}, 90, {443: "it is held"}, "failed", "it is held", ""),
         ({"certificate": "none"}, None, {443: "it is held"}, "ready", "", ""),
         ({"certificate": "none"}, None, {80: "it is held"}, "failed", "it is held", ""),

@@ -136,7 +136,7 @@ async def test_each_answer_has_a_request_id(client: httpx.AsyncClient, stranger:
 
 async def test_without_temporal_starting_is_missing_and_reading_works(client: httpx.AsyncClient) -> None:
     answer = await client.post("/api/v1/apps", json={"url": "https://example.com/shop.git"})
-    problem = await refused(answer, 503, "Missing")
+    problem = await refused(answer, 503, "PrerequisiteMissing")
     assert problem["where"] == "temporal"
     assert "iarnet doctor" in str(problem["hint"])
     created = await client.get("/api/v1/apps/shop")
@@ -154,7 +154,7 @@ def test_a_failed_workflow_tells_our_own_error() -> None:
     ("cause", "code"),
     [
         (CancelledError("cancelled"), "Cancelled"),
-        (ApplicationError("no", type="NoRoom"), "NoRoom"),
+        (ApplicationError("no", type="InsufficientCapacity"), "InsufficientCapacity"),
         (ApplicationError("no", type="ValueError"), "IarnetError"),
     ],
 )
@@ -165,11 +165,11 @@ def test_other_ends_of_a_workflow_are_understood(cause: BaseException, code: str
 @pytest.mark.parametrize(
     ("status", "message", "code"),
     [
-        (RPCStatusCode.UNAVAILABLE, "connection refused", "Missing"),
-        (RPCStatusCode.DEADLINE_EXCEEDED, "timeout", "Missing"),
+        (RPCStatusCode.UNAVAILABLE, "connection refused", "PrerequisiteMissing"),
+        (RPCStatusCode.DEADLINE_EXCEEDED, "timeout", "PrerequisiteMissing"),
         (RPCStatusCode.NOT_FOUND, "workflow not found", "NotFound"),
-        (RPCStatusCode.NOT_FOUND, "Namespace iarnet is not found.", "Missing"),
-        (RPCStatusCode.INVALID_ARGUMENT, "search attribute IarnetApp is not defined", "Missing"),
+        (RPCStatusCode.NOT_FOUND, "Namespace iarnet is not found.", "PrerequisiteMissing"),
+        (RPCStatusCode.INVALID_ARGUMENT, "search attribute IarnetApp is not defined", "PrerequisiteMissing"),
         (RPCStatusCode.INTERNAL, "shard lost", "Incident"),
     ],
 )

@@ -69,7 +69,7 @@ async def test_no_request_answers_500(app: FastAPI, client: httpx.AsyncClient, d
         headers={"Content-Type": "application/json"} | data.draw(HEADERS),
     )
     if answer.status_code == 503:
-        assert _code(answer) in ("Missing", None), answer.text
+        assert _code(answer) in ("PrerequisiteMissing", None), answer.text
         return
     assert answer.status_code < 500, answer.text
     if answer.status_code >= 400:

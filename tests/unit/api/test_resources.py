@@ -10,10 +10,10 @@ from temporalio.client import Client
 
 from api.context import Services
 from api.validation.references import check_credential
-from iarnet.models.app import Settings
+from iarnet.models.app import AppOverrides
 from iarnet.models.component import EnvVar
 from iarnet.models.provider import ProviderRegistration
-from iarnet.models.workflow_io import Begin, ComponentProgress, Failure, Progress
+from iarnet.models.workflow_io import BeginInput, ComponentProgress, Failure, Progress
 from tests.contract.store.values import spec
 from tests.unit.api.conftest import GIT
 
@@ -65,7 +65,9 @@ class Telling:
 async def test_a_change_that_runs_shows_in_the_components(
     app: FastAPI, client: httpx.AsyncClient, shop: Services
 ) -> None:
-    begun = await shop.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2"))
+    begun = await shop.store.facts.begin(
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+    )
     told = (ComponentProgress(component="web", phase="starting", detail="waiting for port 80"),)
     run = Telling(Progress(app="shop", deployment_id=begun.id, components=told))
     app.state.services = replace(shop, temporal=cast(Client, run))
@@ -79,7 +81,9 @@ async def test_a_change_that_runs_shows_in_the_components(
 async def test_of_a_build_that_runs_its_last_line_is_told(
     app: FastAPI, client: httpx.AsyncClient, shop: Services
 ) -> None:
-    begun = await shop.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2"))
+    begun = await shop.store.facts.begin(
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+    )
     told = tuple(ComponentProgress(component=name, phase="building", detail="new") for name in ("web", "db"))
     run = Telling(Progress(app="shop", deployment_id=begun.id, components=told))
     app.state.services = replace(shop, temporal=cast(Client, run))
@@ -99,14 +103,16 @@ async def test_a_revision_says_whether_it_runs_or_ever_did(client: httpx.AsyncCl
         return {r["number"]: (r["runs"], r["has_run"]) for r in found}
 
     assert await told() == {2: (True, True), 1: (False, False)}
-    begun = await shop.store.facts.begin(Begin(app="shop", cause="stop", workflow_id="change.shop", run_id="run-2"))
+    begun = await shop.store.facts.begin(
+        BeginInput(app="shop", cause="stop", workflow_id="change.shop", run_id="run-2")
+    )
     await shop.store.apps.set_status("shop", "stopped", begun.epoch)
     assert await told() == {2: (False, True), 1: (False, False)}
 
 
 async def test_a_change_that_failed_says_which_component_and_why(client: httpx.AsyncClient, shop: Services) -> None:
     facts = shop.store.facts
-    begun = await facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2"))
+    begun = await facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2"))
     failure = Failure(code="NotReady", message="never answered", component="web", log=("boom",))
     told = (ComponentProgress(component="web", phase="failed"),)
     progress = Progress(app="shop", deployment_id=begun.id, status="failed", components=told, failure=failure)
@@ -180,7 +186,9 @@ async def test_logs_name_their_component_and_hide_secrets(client: httpx.AsyncCli
 async def test_what_a_change_failed_with_is_among_the_logs_though_it_is_gone(
     client: httpx.AsyncClient, shop: Services
 ) -> None:
-    begun = await shop.store.facts.begin(Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2"))
+    begun = await shop.store.facts.begin(
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+    )
     gone = Failure(code="InstanceExited", message="it ended", component="web", where="web-r3-0", log=("one", "boom"))
     await shop.store.facts.finish(begun.id, "rolled-back", Progress(app="shop"), gone)
 
@@ -236,7 +244,7 @@ async def test_an_instance_that_is_gone_does_not_hide_the_others(client: httpx.A
 async def test_what_is_not_there_is_not_found(client: httpx.AsyncClient, path: str) -> None:
     answer = await client.get(f"{V1}/{path}")
     if path.startswith("runs"):
-        assert (answer.status_code, answer.json()["code"]) == (503, "Missing"), "Temporal may know it"
+        assert (answer.status_code, answer.json()["code"]) == (503, "PrerequisiteMissing"), "Temporal may know it"
         return
     assert (answer.status_code, answer.json()["code"]) == (404, "NotFound")
     assert answer.json()["detail"]
@@ -297,7 +305,7 @@ async def test_settings_are_merged_and_taken_away(client: httpx.AsyncClient, sho
 
 
 async def test_what_a_user_sets_is_no_more_what_was_observed(client: httpx.AsyncClient, shop: Services) -> None:
-    await shop.store.apps.set_settings("shop", Settings(observed={"web.port": "3000", "api.port": "9000"}))
+    await shop.store.apps.set_settings("shop", AppOverrides(observed={"web.port": "3000", "api.port": "9000"}))
     answer = await client.patch(f"{V1}/apps/shop/settings", json={"values": {"web.port": "8080"}})
     assert answer.json() == {"values": {"web.port": "8080"}, "secrets": {}, "observed": {"api.port": "9000"}}
 
@@ -318,7 +326,7 @@ async def test_a_secret_that_is_used_is_forgotten_only_for_who_insists(
     web = second.components[0].model_copy(update={"env": (EnvVar(name="OLD", value="{secret}", secret="shop/old"),)})
     await shop.store.facts.save_revision(second.model_copy(update={"number": 3, "components": (web,)}))
     await shop.store.apps.set_running("shop", 3, "c" * 40, epoch=9)
-    await shop.store.apps.set_settings("shop", Settings(secrets={"web.env.MAIL_TOKEN": "shop/mail"}))
+    await shop.store.apps.set_settings("shop", AppOverrides(secrets={"web.env.MAIL_TOKEN": "shop/mail"}))
     await shop.store.apps.set_git("shop", GIT.model_copy(update={"credential": "github"}))
     box = ProviderRegistration(
         id="box", name="Box", type="docker", url="tcp://box", secrets={"client_key": "keys/box"}

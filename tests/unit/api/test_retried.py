@@ -6,7 +6,7 @@ import pytest
 
 from api.context import Services
 from api.routes.changes import _previous, _tried
-from iarnet.models.workflow_io import Begin, ChangeRequest, DeploymentStatus, Failure, Progress
+from iarnet.models.workflow_io import BeginInput, ChangeRequest, DeploymentStatus, Failure, Progress
 from iarnet.planning.retry import again, remembered
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
@@ -21,7 +21,7 @@ async def ended(
 ) -> None:
     facts = shop.store.facts
     run_id = f"{len(await facts.deployments('shop'))}"
-    begin = Begin(
+    begin = BeginInput(
         app="shop", cause=asked.cause, workflow_id="change.shop", run_id=run_id, request=asked if kept else None
     )
     begun = await facts.begin(begin)
@@ -59,7 +59,7 @@ async def test_a_move_that_has_failed_is_tried_again_with_what_ran(shop: Service
 async def test_a_fork_with_a_mistake_is_not_what_is_tried_again(shop: Services) -> None:
     await ended(shop, request(**SCALE), "failed", 0)
     mistyped = again(request(**SCALE), request(cause="fork", settings={"wbe.replicas": "2"}))
-    begin = Begin(app="shop", cause="fork", workflow_id="change.shop", run_id="mistyped", request=mistyped)
+    begin = BeginInput(app="shop", cause="fork", workflow_id="change.shop", run_id="mistyped", request=mistyped)
     begun, why = await shop.store.facts.begin(begin), Failure(code="InvalidInput", message="there is no wbe")
     await shop.store.facts.finish(begun.id, "failed", Progress(app="shop"), why)
     assert await _tried(shop.store, "shop") == request(**SCALE)

@@ -20,7 +20,7 @@ def test_a_name_is_one_that_engines_take() -> None:
         {"content": "b"},
         {"build": BUILD.model_copy(update={"target": "x"})},
         {"build": BUILD.model_copy(update={"args": {"A": "1"}})},
-        {"build": Build(context="web", recipe="FROM a\n")},
+        {"build": Build(context="web", dockerfile_inline="FROM a\n")},
         {"args": {"A": "1"}},
         {"base_images": {"python": "mirror/python"}},
     ],

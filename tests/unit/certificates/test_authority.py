@@ -80,7 +80,7 @@ async def test_it_is_made_once_and_a_stranger_is_not_trusted(tmp_path: Path, sec
 async def test_it_signs_for_its_names_alone(secrets: SealedSecrets, host: str) -> None:
     with pytest.raises(AuthorityRefused, match="signs for example") as refusal:
         await authority(secrets).issue(host, unproven)
-    assert refusal.value.where == "gateway.own_names"
+    assert refusal.value.where == "gateway.internal_ca_names"
 
 
 async def test_a_client_believes_it_of_no_other_name(

@@ -25,14 +25,14 @@ from iarnet.cli.main import app as program
 from iarnet.errors import AlreadyExists, NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import Event, Revision
-from iarnet.models.component import Component, Limits, Port
+from iarnet.models.component import CircuitBreakerLimits, Component, Port
 from iarnet.models.placement import Assignment, Placement, Rejection, Score
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.source import GitSource, Source
 from iarnet.models.traffic import Breaker, Endpoint, EndpointLoad, RecentTraffic, Service, ServiceTraffic
-from iarnet.models.workflow_io import Begin, Progress, ReplayReport
+from iarnet.models.workflow_io import BeginInput, Progress, ReplayReport
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.sealed import MemoryRows, SealedSecrets
@@ -185,7 +185,7 @@ async def _fill(store: Store) -> None:
         source = Source(app=name, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
         await store.facts.save_source(source)
         await store.facts.save_analysis(name, Analysis(tree=TREE, components=(web,)))
-    begin = Begin(app="shop", cause="deploy", workflow_id="change.shop", run_id="first")
+    begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="first")
     deployment = await store.facts.begin(begin)
     await store.facts.save_revision(
         Revision(app="shop", number=1, commit=COMMIT, tree=TREE, components=(web,), created_at=datetime.now(UTC))
@@ -225,7 +225,7 @@ async def _lead(store: Store) -> None:
         host_port=20080,
         address="10.210.8.1",
         subnet="10.210.8.0/24",
-        limits=Limits(requests=2),
+        limits=CircuitBreakerLimits(requests=2),
         **place,
     )
     await store.traffic.serve("shop", "memory", [web])

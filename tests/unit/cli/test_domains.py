@@ -64,7 +64,7 @@ def test_who_uses_our_own_authority_hears_that_browsers_do_not_know_it(call, mon
     args = ("domains", "add", "own.localhost", "shop", "web", "--http-only")
     added = call(*args, "--json")
     assert "iarnet authority" not in added.stderr
-    monkeypatch.setattr(Node, "post", lambda *_, **__: document(added) | {"certificate": "own"})
+    monkeypatch.setattr(Node, "post", lambda *_, **__: document(added) | {"certificate": "internal"})
     assert "`iarnet authority > iarnet-ca.pem`" in call(*args).stderr
     call("domains", "rm", "own.localhost", "--yes")
 
@@ -77,7 +77,7 @@ def test_a_certificate_comes_from_files(call, tmp_path):
     wrong = call("domains", "add", "other.localhost", "shop", "web", *args)
     assert failed(wrong)["code"] == "InvalidCertificate"
     found = document(call("domains", "add", "files.localhost", "shop", "web", *args))
-    assert (found["certificate"], found["state"], found["url"]) == ("given", "ready", "https://files.localhost")
+    assert (found["certificate"], found["state"], found["url"]) == ("uploaded", "ready", "https://files.localhost")
     assert "give a new one" in found["warning"]
     assert key not in json.dumps(found)
     call("domains", "rm", "files.localhost", "--yes")

@@ -14,7 +14,7 @@ from iarnet.analysis.corrections import apply_corrections
 from iarnet.cli.main import app
 from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import Settings
+from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component
 from workers.registry import WORKFLOWS
 
@@ -167,7 +167,7 @@ def test_what_hints_and_documents_set_can_be_set() -> None:
 def _refusal(field: str) -> str:
     analysis = Analysis(tree="", components=(Component(name="web", kind="web", image="a"),))
     try:
-        apply_corrections(analysis, Settings(values={f"web.{field}": "1"}))
+        apply_corrections(analysis, AppOverrides(values={f"web.{field}": "1"}))
     except InvalidInput as error:
         return error.message
     return ""

@@ -3,11 +3,11 @@
 import re
 
 from iarnet.gateway.envoy.stats.circuit_breakers import breakers, kept, pattern
-from iarnet.models.component import Limits
+from iarnet.models.component import CircuitBreakerLimits
 from iarnet.models.traffic import Breaker
 from tests.unit.gateway.instances import service
 
-API = service("api", 80, limits=Limits(requests=2))
+API = service("api", 80, limits=CircuitBreakerLimits(requests=2))
 WEB = service("web", 80)
 STATS = """\
 cluster.shop/api/80/tcp.circuit_breakers.default.cx_open: 0
@@ -24,7 +24,7 @@ cluster.shop/web/80/tcp.upstream_rq_pending_overflow: 4
 def test_all_revisions_of_what_has_limits_count_together() -> None:
     told = Breaker(service=API.name, full=("pending", "requests"), refused_total=5)
     assert breakers(STATS, [API, WEB]) == [told]
-    database = service("db", 5432, "tcp", limits=Limits(connections=2))
+    database = service("db", 5432, "tcp", limits=CircuitBreakerLimits(connections=2))
     assert breakers(STATS, [database]) == [Breaker(service=database.name, refused_total=2)]
     assert breakers("", [API]) == [Breaker(service=API.name)]
     assert breakers(STATS, [WEB]) == []

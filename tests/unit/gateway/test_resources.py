@@ -10,7 +10,7 @@ from envoy.extensions.filters.network.http_connection_manager.v3.http_connection
 from xds.type.matcher.v3.ip_pb2 import IPMatcher
 
 from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, Resources, resources
-from iarnet.models.component import Ejection
+from iarnet.models.component import OutlierDetection
 from iarnet.models.traffic import Backend, Endpoint, Route, Service
 from tests.unit.gateway.instances import endpoint, service
 
@@ -151,7 +151,7 @@ def test_one_of_two_may_be_ejected_and_nobody_is_turned_away_where_the_only_one_
     assert at_once or states.count("active") < 2
     assert [health for *_, health, _ in hosts(found, name)].count(HEALTHY) == states.count("active")
 
-    by_answers = of(service(ejection=Ejection(after=3)), *given)
+    by_answers = of(service(ejection=OutlierDetection(after=3)), *given)
     assert (len(hosts(by_answers, name)), len(hosts(by_answers, name, priority=1))) == (len(states), 0)
 
 

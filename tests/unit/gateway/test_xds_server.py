@@ -9,7 +9,7 @@ import pytest
 from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.errors import GatewayUnavailable, Missing
+from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
 from iarnet.gateway.envoy.config.resources import CLUSTER, LISTENER, Resources
 from iarnet.gateway.envoy.xds.server import AdsServer
 
@@ -32,7 +32,7 @@ async def test_resources_belong_to_their_app() -> None:
 
 
 async def test_a_path_that_cannot_be_listened_on_is_missing(tmp_path: Path) -> None:
-    with pytest.raises(Missing, match="nothing"):
+    with pytest.raises(PrerequisiteMissing, match="nothing"):
         await AdsServer().start(tmp_path / "nothing" / "ads.sock")
 
 

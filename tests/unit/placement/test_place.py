@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.errors import NoRoom
+from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import Demand
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
@@ -15,7 +15,7 @@ from iarnet.placement.place import place
 def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:
     total = Resources(cpu_millis=2000, memory_bytes=memory, storage_bytes=10 * GIB)
     used = more.pop("used", Resources())
-    fields = {k: more.pop(k) for k in ("reserved", "ours", "status") if k in more}
+    fields = {k: more.pop(k) for k in ("reserved", "managed_usage", "status") if k in more}
     return ProviderState(
         info=ProviderInfo(id=name, name=name, type="memory", **more),
         capacity=Capacity(total=total, used=used, available=total.minus(used)),
@@ -30,7 +30,7 @@ def demand(name: str, memory: int = 100 * MIB, **more: object) -> Demand:
 
 
 def test_no_provider_at_all_says_what_to_do() -> None:
-    with pytest.raises(NoRoom, match="no provider") as error:
+    with pytest.raises(InsufficientCapacity, match="no provider") as error:
         place([[demand("web")]], [])
     assert "Docker" in error.value.hint
 
@@ -50,12 +50,13 @@ def test_every_loser_says_why() -> None:
 def test_who_asks_for_too_much_is_named_with_what_would_fit() -> None:
     group = [demand("postgres"), demand("web", 50 * MIB, replicas=100)]
     with pytest.raises(
-        NoRoom, match=r"take web, postgres: p: .*free: of 100 × 50 MiB for web 18 fit; q: it is draining"
+        InsufficientCapacity,
+        match=r"take web, postgres: p: .*free: of 100 × 50 MiB for web 18 fit; q: it is draining",
     ) as error:
         place([group], [provider("p", 1000 * MIB), provider("q", status="draining")], app="shop")
     assert error.value.component == "web"
     assert "`iarnet fork shop --set web.replicas=18`" in error.value.hint
-    with pytest.raises(NoRoom) as error:
+    with pytest.raises(InsufficientCapacity) as error:
         place([group], [provider("p", 100 * MIB)], app="shop")
     assert "`iarnet fork shop --set web.memory=128Mi`" in error.value.hint
 
@@ -66,7 +67,7 @@ def test_who_asks_for_too_much_is_named_with_what_would_fit() -> None:
 )
 def test_less_is_advised_of_what_is_lacking(asked: dict[str, int], less: str) -> None:
     greedy = Demand(component="web", resources=Resources(**asked))
-    with pytest.raises(NoRoom) as error:
+    with pytest.raises(InsufficientCapacity) as error:
         place([[demand("postgres"), greedy]], [provider("p", 1000 * MIB)], app="shop")
     assert f"`iarnet fork shop --set web.{less}" in error.value.hint
 
@@ -79,7 +80,7 @@ def test_what_is_connected_stays_together() -> None:
 
 def test_a_pinned_component_pulls_its_group_or_fails_clearly() -> None:
     states = [provider("p"), provider("q", 50 * MIB)]
-    with pytest.raises(NoRoom, match="db stays on q"):
+    with pytest.raises(InsufficientCapacity, match="db stays on q"):
         place([[demand("db", pinned="q", pinned_because="its data is there"), demand("web")]], states)
 
 
@@ -88,7 +89,7 @@ def test_use_by_others_counts_and_ours_counts_once() -> None:
         "p",
         1000 * MIB,
         used=Resources(memory_bytes=600 * MIB),
-        ours=Resources(memory_bytes=200 * MIB),
+        managed_usage=Resources(memory_bytes=200 * MIB),
         reserved=Resources(memory_bytes=300 * MIB),
     )
     assert free(state).memory_bytes == 300 * MIB
@@ -108,7 +109,7 @@ def test_nothing_is_oversubscribed(wants: list[list[int]], sizes: list[int]) -> 
     states = [provider(f"p{i}", m * MIB) for i, m in enumerate(sizes)]
     try:
         placement = place(groups, states)
-    except NoRoom:
+    except InsufficientCapacity:
         return
     for i, size in enumerate(sizes):
         here = [d for g in groups for d in g if placement.provider_of(d.component) == f"p{i}"]

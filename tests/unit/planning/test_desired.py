@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from iarnet.errors import MissingSetting
+from iarnet.errors import MissingVariable
 from iarnet.models.app import Revision
 from iarnet.models.component import HARMLESS_CAPABILITIES, Component
 from iarnet.models.container import Container, File
@@ -30,9 +30,9 @@ def web(**more: object) -> Component:
 
 def test_every_name_of_a_neighbour_is_where_it_is_served() -> None:
     found = specs(web(), DB, served={"db": 2})
-    assert found["web"].hosts == {"db": 2, "my_db": 2, "172.20.0.2": 2}
+    assert found["web"].gateway_hosts == {"db": 2, "my_db": 2, "172.20.0.2": 2}
     assert found["db"].aliases == ("db", "my_db"), "an address is no name on the network"
-    assert specs(web(), DB)["web"].hosts == {}
+    assert specs(web(), DB)["web"].gateway_hosts == {}
 
 
 def test_a_fixed_address_becomes_the_one_that_it_has_here() -> None:
@@ -46,14 +46,14 @@ def test_capabilities_that_are_dropped() -> None:
     def of(**more: object) -> set[str]:
         return set(specs(web(**more))["web"].capabilities)
 
-    assert of(container=Container(dropped=("CHOWN",))) == HARMLESS_CAPABILITIES - {"CHOWN"}
-    assert of(container=Container(dropped=("ALL",))) == set()
-    assert of(container=Container(dropped=("ALL",)), capabilities=("KILL",)) == {"KILL"}
+    assert of(container=Container(cap_drop=("CHOWN",))) == HARMLESS_CAPABILITIES - {"CHOWN"}
+    assert of(container=Container(cap_drop=("ALL",))) == set()
+    assert of(container=Container(cap_drop=("ALL",)), capabilities=("KILL",)) == {"KILL"}
 
 
 def test_a_file_that_nobody_has_is_asked_for() -> None:
     file = File(name="key", path="/run/secrets/key")
-    with pytest.raises(MissingSetting, match="/run/secrets/key") as missing:
+    with pytest.raises(MissingVariable, match="/run/secrets/key") as missing:
         check("shop", web(files=(file,)))
     assert "--secret web.file.key=NAME" in missing.value.hint
     check("shop", web(files=(file.model_copy(update={"secret": "shop/key"}),)))
@@ -81,6 +81,8 @@ def test_what_a_browser_reads_is_told_to_the_build() -> None:
 
 def test_what_a_build_asks_for_is_what_somebody_has_given() -> None:
     env = ({"name": "SHOP_API_KEY", "value": "given"}, {"name": "SITE", "value": "a"})
-    build = written(web(image=None, build={"recipe": "FROM a\nARG SHOP_API_KEY=1\nRUN a\n"}, env=env)).build
+    build = written(
+        web(image=None, build={"dockerfile_inline": "FROM a\nARG SHOP_API_KEY=1\nRUN a\n"}, env=env)
+    ).build
     assert build
     assert build.args == {"SHOP_API_KEY": "given"}

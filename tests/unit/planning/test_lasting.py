@@ -42,7 +42,7 @@ def running(component: str, provider_id: str = "p") -> Instance:
 def test_jobs_and_what_is_written_last() -> None:
     data, shared = Volume(name="data", path="/d"), Volume(name="shared", path="/s", read_only=True)
     found = lasting((deploy("web"), deploy("migrate", "job"), deploy("db", "database", data, shared)), (), ())
-    assert [(each.operation, each.component, each.what) for each in found] == [
+    assert [(each.operation, each.component, each.description) for each in found] == [
         ("deploy.migrate.0", "migrate", "what the job migrate may have done"),
         ("deploy.db.0", "db", "what db may have written to its volume data"),
     ]
@@ -51,16 +51,16 @@ def test_jobs_and_what_is_written_last() -> None:
 def test_what_no_revision_brings_back_lasts() -> None:
     web, leftover = running("web"), running("leftover")
     found = lasting((remove(web), remove(leftover)), (web, leftover), {"web"})
-    assert [each.what for each in found] == [
+    assert [each.description for each in found] == [
         "the end of iarnet-app-leftover-r1-0: no revision to go back to has leftover"
     ]
 
 
 def test_data_that_goes_is_gone() -> None:
     release = Operation(id="release.p", kind="release", provider_id="p", volumes=("db/data",))
-    assert [each.what for each in lasting((release,), (), ())] == ["the loss of the data in db/data"]
+    assert [each.description for each in lasting((release,), (), ())] == ["the loss of the data in db/data"]
 
 
 def test_what_is_on_a_provider_that_cant_be_reached_stays_there() -> None:
     found = stranded((running("web"), running("api", "q")), {"q"})
-    assert [each.what for each in found] == ["iarnet-app-api-r1-0 on q, until that can be reached again"]
+    assert [each.description for each in found] == ["iarnet-app-api-r1-0 on q, until that can be reached again"]

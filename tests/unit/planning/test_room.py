@@ -16,7 +16,9 @@ def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:
     ]
     found = with_room(plan, [Kept(instance="db", component="db", provider_id="a")])
     assert [op.id for op in found] == [op.id for op in plan]
-    assert {op.id: op.room or (op.spec and op.spec.room) for op in found if op.room or op.spec} == {
+    assert {
+        op.id: op.network_size or (op.spec and op.spec.network_size) for op in found if op.network_size or op.spec
+    } == {
         "serve.a": 3,
         "deploy.web": 3,
         "deploy.api": 1,
@@ -26,7 +28,7 @@ def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:
 def test_what_runs_is_the_same_however_many_are_beside_it() -> None:
     spec = _deploy("web", "a").spec
     assert spec
-    assert spec.model_copy(update={"room": 9}).spec_hash == spec.spec_hash
+    assert spec.model_copy(update={"network_size": 9}).spec_hash == spec.spec_hash
 
 
 def _deploy(name: str, provider: str) -> Operation:

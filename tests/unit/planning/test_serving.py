@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.gateway.envoy.config.listeners import places
-from iarnet.models.component import Component, Ejection, HealthCheck, Limits, Port
+from iarnet.models.component import CircuitBreakerLimits, Component, HealthCheck, OutlierDetection, Port
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import Protocol, ServedPort, Service
 from iarnet.planning.gateway_ports import ADDRESSES, Serving, served, with_serving
@@ -60,10 +60,12 @@ def test_the_port_that_the_check_asks_is_checked_at_the_gateway() -> None:
 
 
 def test_what_bounds_a_component_is_served_with_each_of_its_ports() -> None:
-    bounds = {"limits": Limits(requests=9), "ejection": Ejection(after=2)}
+    bounds = {"limits": CircuitBreakerLimits(requests=9), "ejection": OutlierDetection(after=2)}
     web = component("web", Port(port=80), Port(port=81)).model_copy(update=bounds)
     found, _ = served([web], {}, [], 1)
-    assert [(port.limits, port.ejection) for port in found] == [(Limits(requests=9), Ejection(after=2))] * 2
+    assert [(port.limits, port.ejection) for port in found] == [
+        (CircuitBreakerLimits(requests=9), OutlierDetection(after=2))
+    ] * 2
 
 
 def test_a_changed_check_is_served_anew() -> None:
@@ -84,7 +86,7 @@ def database(name: str, port: int = 5432, *more: Port) -> Component:
 
 def slots(found: Sequence[ServedPort]) -> dict[str, int]:
     """Where each is; fails when one is at two addresses."""
-    at = {(port.component, port.slot) for port in found}
+    at = {(port.component, port.address_index) for port in found}
     assert len(at) == len(dict(at))
     return dict(at)
 
@@ -159,7 +161,7 @@ def test_listeners_can_always_be_told_apart(changes: list[dict[str, dict[int, Pr
         operations = with_serving([], {"p": Serving(before, after)})
         for each in operations:
             where = {"app": "shop", "provider_id": "p", "subnet": "10.210.8.0/26"}
-            services = [Service(**dict(s), **where, address=f"10.210.{s.slot}.1") for s in each.serves]
+            services = [Service(**dict(s), **where, address=f"10.210.{s.address_index}.1") for s in each.serves]
             assert len(places(services, "0.0.0.0")) == len({(s.address, s.port, s.transport) for s in services})
         before = after
 
@@ -230,4 +232,4 @@ def test_who_is_asked_for_by_a_fixed_address_shares_no_port() -> None:
     named = component("api", Port(port=8080)).model_copy(update={"aliases": ("my_api",)})
     fixed = component("db", Port(port=8080)).model_copy(update={"aliases": ("172.20.0.2",)})
     ports, _ = served([web, named, fixed], {}, (), 1)
-    assert {port.component: port.slot for port in ports} == {"web": 0, "api": 0, "db": 1}
+    assert {port.component: port.address_index for port in ports} == {"web": 0, "api": 0, "db": 1}

@@ -9,11 +9,13 @@ PG = Volume(name="pg", path="/data")
 
 
 def mounting(name: str, of: str | None = None, path: str = "/data") -> Component:
-    return Component(name=name, kind="worker", image="i", volumes=(PG.model_copy(update={"of": of, "path": path}),))
+    return Component(
+        name=name, kind="worker", image="i", volumes=(PG.model_copy(update={"owner_component": of, "path": path}),)
+    )
 
 
 def owners(components: tuple[Component, ...]) -> dict[str, str]:
-    return {c.name: v.of or c.name for c in components for v in c.volumes}
+    return {c.name: v.owner_component or c.name for c in components for v in c.volumes}
 
 
 ALONE = [mounting("db")]

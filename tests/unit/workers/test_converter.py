@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from temporalio.exceptions import ApplicationError
 
-from iarnet.models.activity_io import Effect
+from iarnet.models.activity_io import OperationInput
 from iarnet.models.base import Request
 from iarnet.models.workflow_io import ChangeRequest
 from workers.converter import StrictPayloadConverter
@@ -29,7 +29,9 @@ class Tomorrow(ChangeRequest):
 def test_what_the_older_one_does_not_know_it_leaves_out() -> None:
     """Also deep within."""
     newer = EFFECT | {"urgent": True, "operation": EFFECT["operation"] | {"softly": {"for_s": 3}}}
-    assert CONVERTER.from_payloads(CONVERTER.to_payloads([newer]), [Effect]) == [Effect.model_validate(EFFECT)]
+    assert CONVERTER.from_payloads(CONVERTER.to_payloads([newer]), [OperationInput]) == [
+        OperationInput.model_validate(EFFECT)
+    ]
 
 
 def test_what_is_asked_for_is_done_or_refused() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.config.settings import Settings
-from iarnet.errors import GatewayUnavailable, Missing
+from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
 from iarnet.gateway.base import Gateway
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
@@ -34,7 +34,7 @@ async def test_who_writes_does_not_wait_for_a_start_that_takes_long() -> None:
 
 async def test_why_it_does_not_start_is_told() -> None:
     async def missing() -> Gateway:
-        raise Missing("there is no Envoy", where="gateway.binary")
+        raise PrerequisiteMissing("there is no Envoy", where="gateway.binary")
 
     gateway = LateGateway(missing, wanted)
     with pytest.raises(GatewayUnavailable, match="there is no Envoy"):
@@ -46,7 +46,7 @@ async def test_nobody_waits_for_what_is_missing() -> None:
     """Questions say so, too, instead of nothing; and what leads nobody can be removed."""
 
     async def missing() -> Gateway:
-        raise Missing("there is no Envoy", hint="Install it.")
+        raise PrerequisiteMissing("there is no Envoy", hint="Install it.")
 
     gateway = LateGateway(missing, wanted)
     places = {"provider_id": "local", "address": "10.0.0.1", "subnet": "10.0.0.0/8"}

@@ -5,7 +5,7 @@ import pytest
 
 from iarnet.config.sections import DockerSettings
 from iarnet.config.settings import Settings
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from workers.process.mode import detect, is_home, looks_for_docker, settled
 
 POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
@@ -30,7 +30,7 @@ def test_what_is_set_counts_and_else_what_is_there(
 
 
 def test_a_mode_that_can_not_be_had_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(Missing, match="no Kubernetes provider") as refused:
+    with pytest.raises(PrerequisiteMissing, match="no Kubernetes provider") as refused:
         settled(Settings(data_dir=tmp_path, mode="k8s"), POD)
     assert refused.value.where == "mode"
     assert "providers add" in refused.value.hint

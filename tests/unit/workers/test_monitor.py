@@ -10,7 +10,7 @@ import pytest
 
 from iarnet.errors import StoreUnavailable
 from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import Batch
+from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import EventKind, ProviderEvent
 from iarnet.models.resources import Resources
@@ -253,10 +253,10 @@ async def test_while_the_store_is_away_it_pauses(store: SqlStore, monkeypatch: p
     running.cancel()
 
 
-def batch(cursor: int, *names: str, status: Literal["active", "unreachable"] | None = None) -> Batch:
+def batch(cursor: int, *names: str, status: Literal["active", "unreachable"] | None = None) -> ProviderEventBatch:
     gone = [Instance(name=n, app="shop", component=n, provider_id="one", spec_hash="", state="exited") for n in names]
     events = tuple(ProviderEvent(provider_id="one", kind="died", instance=instance) for instance in gone)
-    return Batch(provider_id="one", cursor=cursor, events=events, status=status)
+    return ProviderEventBatch(provider_id="one", cursor=cursor, events=events, status=status)
 
 
 def test_news_that_have_piled_up_are_told_together_in_their_order() -> None:

@@ -11,7 +11,7 @@ from temporalio.testing import ActivityEnvironment
 from activities.watches import Watching
 from iarnet.errors import NotFound
 from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import Attach, Batch
+from iarnet.models.activity_io import FollowInput, ProviderEventBatch
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import NodeMonitors
 from iarnet.providers.memory.provider import MemoryProvider
@@ -26,12 +26,12 @@ class Told:
     """Stands for Temporal's client, and for the run that is told."""
 
     def __init__(self) -> None:
-        self.batches: asyncio.Queue[Batch] = asyncio.Queue()
+        self.batches: asyncio.Queue[ProviderEventBatch] = asyncio.Queue()
 
     def get_workflow_handle(self, id: str) -> "Told":
         return self
 
-    async def signal(self, name: str, batch: Batch) -> None:
+    async def signal(self, name: str, batch: ProviderEventBatch) -> None:
         await self.batches.put(batch)
 
     async def start_workflow(self, *given: Any, **values: Any) -> None: ...
@@ -57,7 +57,7 @@ def follow(store: SqlStore, monitors: NodeMonitors, told: Told) -> Callable[[str
     watching = Watching(store, providers, monitors, gateways, cast(Client, told), secrets, clock)
 
     def begin(provider_id: str) -> asyncio.Task[None]:
-        attach = Attach(provider_id=provider_id, session="s")
+        attach = FollowInput(provider_id=provider_id, session="s")
         return asyncio.create_task(ActivityEnvironment().run(watching.follow_provider, attach))
 
     return begin

@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from workers.temporal.connection_errors import refusal
 
 
@@ -16,7 +16,7 @@ from workers.temporal.connection_errors import refusal
 )
 def test_the_words_of_the_network_stack_become_a_reason(said: str, why: str, hint: str) -> None:
     error = refusal("t:7233", RuntimeError(said))
-    assert isinstance(error, Missing)
+    assert isinstance(error, PrerequisiteMissing)
     assert why in error.message
     assert hint in error.hint
     assert error.message.startswith("Temporal at t:7233 can't be used: ")

@@ -10,7 +10,7 @@ import psutil
 import pytest
 from structlog.testing import capture_logs
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 from workers.temporal import embedded_server
 from workers.temporal.client import Connection
 from workers.temporal.embedded_server import TemporalServer
@@ -21,7 +21,7 @@ async def test_it_is_started_again_as_soon_as_the_machine_lets_it(monkeypatch: p
     monkeypatch.setattr(embedded_server, "_AGAIN_S", 0.01)
     ended = TemporalServer(pid=2**22, created=0.0, port=7233, ui_port=8233)
     up = TemporalServer(os.getpid(), psutil.Process().create_time(), 7233, 8233)
-    refusals = [OSError("No space left on device"), BlockingIOError("fork"), Missing("it says nothing")]
+    refusals = [OSError("No space left on device"), BlockingIOError("fork"), PrerequisiteMissing("it says nothing")]
     started = asyncio.Event()
 
     async def launch(*, port: int, ui_port: int, same: bool = False) -> TemporalServer:

@@ -88,7 +88,9 @@ def build(node: Node, variables: Mapping[str, str]) -> Build:
         {name: s.value or "" for name, s in environment(given["args"], variables).items()} if "args" in given else {}
     )
     if "dockerfile_inline" in given:
-        return Build(context=context, recipe=given["dockerfile_inline"].text("dockerfile_inline"), args=args)
+        return Build(
+            context=context, dockerfile_inline=given["dockerfile_inline"].text("dockerfile_inline"), args=args
+        )
     name = given["dockerfile"].text("build.dockerfile") if "dockerfile" in given else "Dockerfile"
     path = _join(context, name)
     if path is None:

@@ -23,7 +23,7 @@ class Sharing:
         if keeper == component:
             return each.volume
         self.pairs.setdefault((component, keeper), each.node)
-        return each.volume.model_copy(update={"of": keeper})
+        return each.volume.model_copy(update={"owner_component": keeper})
 
     def edges(self, known: Iterable[Edge]) -> Iterator[tuple[Edge, Clue]]:
         """From each to the keeper, unless edges connect the two already: then one more could make a circle."""

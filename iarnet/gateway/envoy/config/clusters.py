@@ -17,7 +17,7 @@ from iarnet.gateway.envoy.config.health_checks import active_check
 from iarnet.gateway.envoy.config.stats_matcher import only
 from iarnet.gateway.envoy.config.typed_config import packed
 from iarnet.gateway.envoy.stats import circuit_breakers, parser
-from iarnet.models.component import Ejection, HealthCheck, Limits
+from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, EndpointState, Protocol, Service
 
 CONNECT_TIMEOUT_S = 1
@@ -91,8 +91,8 @@ def cluster(
     protocol: Protocol,
     http2: bool = True,
     check: HealthCheck | None = None,
-    limits: Limits | None = None,
-    ejection: Ejection | None = None,
+    limits: CircuitBreakerLimits | None = None,
+    ejection: OutlierDetection | None = None,
     journal: Path | None = None,
 ) -> Any:
     """Its endpoints come separately: a change of them touches no connection of the others.
@@ -118,7 +118,7 @@ def cluster(
             # So that one who has not been asked yet can be told from one who does not answer.
             "ignore_new_hosts_until_first_hc": True,
         },
-        circuit_breakers=_breakers(limits or Limits()),
+        circuit_breakers=_breakers(limits or CircuitBreakerLimits()),
         outlier_detection=_OUTLIERS | _ejection(ejection) if ejection else _OUTLIERS,
         health_checks=[active_check(check, journal)] if check else [],
         # By default what is well stays, although we have taken it away.
@@ -128,7 +128,7 @@ def cluster(
     )
 
 
-def _breakers(limits: Limits) -> dict[str, Any]:
+def _breakers(limits: CircuitBreakerLimits) -> dict[str, Any]:
     """Each counts what all of Envoy's threads do together."""
     most = {
         "max_connections": limits.connections,
@@ -139,7 +139,7 @@ def _breakers(limits: Limits) -> dict[str, Any]:
     return {"thresholds": [{name: {"value": value or _UNLIMITED} for name, value in most.items()}]}
 
 
-def _ejection(ejection: Ejection) -> dict[str, Any]:
+def _ejection(ejection: OutlierDetection) -> dict[str, Any]:
     """For answers alone: Envoy has one time for all, and takes a stream that a server ends for a lost connection."""
     time = timedelta(seconds=ejection.for_s)
     return {
@@ -181,7 +181,7 @@ def _by_grpc(check: HealthCheck | None) -> bool:
 
 
 @lru_cache(maxsize=2_000)
-def load_assignment(name: str, port: int, endpoints: tuple[Endpoint, ...], ejection: Ejection | None) -> Any:
+def load_assignment(name: str, port: int, endpoints: tuple[Endpoint, ...], ejection: OutlierDetection | None) -> Any:
     """Where the endpoints of a cluster are, at the service's `port`, and which of them get new requests.
 
     A held one gets none, but what it works on can end. While one is held and none is active and well, new requests

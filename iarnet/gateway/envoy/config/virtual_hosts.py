@@ -49,7 +49,7 @@ class Hosts:
 
     def over_http(self, domain: Domain, challenges: Iterable[Challenge], *, certified: bool) -> Any:
         """What an authority asks for comes before all else."""
-        if domain.plain or domain.certificate == "none":
+        if domain.allow_http or domain.certificate == "none":
             routes = self._served(domain, tls=False)
         elif domain.redirect_to:
             routes = [self._redirected(domain.redirect_to, tls=True)]

@@ -8,7 +8,7 @@ from hashlib import sha256
 from pathlib import Path
 from secrets import token_hex
 
-from iarnet.errors import Missing
+from iarnet.errors import PrerequisiteMissing
 
 # What a socket's address has room for is 107 bytes; the longest name of ours is `admin.sock`.
 _SOCKET_BYTES = 107 - len("/admin.sock")
@@ -54,7 +54,7 @@ class Place:
 def place(directory: Path) -> Place:
     """The sockets are in a folder in it, or, when that path is too long for them, in one derived from it.
 
-    Raises `Missing` when somebody else holds that.
+    Raises `PrerequisiteMissing` when somebody else holds that.
     """
     directory = directory.absolute()
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -78,7 +78,7 @@ def _mark(file: Path) -> str:
 def _ours(directory: Path) -> None:
     found = directory.lstat()
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid() or found.st_mode & 0o077:
-        raise Missing(
+        raise PrerequisiteMissing(
             f"{directory} is not a directory that only this user may use.",
             where=str(directory),
             hint="Remove it, or choose a data directory with a shorter path.",

@@ -11,7 +11,7 @@ import grpc
 import structlog
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
-from iarnet.errors import GatewayRefused, GatewayUnavailable, Missing
+from iarnet.errors import GatewayRefused, GatewayUnavailable, PrerequisiteMissing
 from iarnet.gateway.envoy.config.resources import Resources
 from iarnet.gateway.envoy.xds.delta_stream import Batch, Conversation, Items, app_of, is_there, items
 from iarnet.gateway.envoy.xds.outbox import Outbox
@@ -60,7 +60,7 @@ class AdsServer:
     async def start(self, path: Path) -> None:
         """Listen there. What has been put until now counts as accepted: a part that is refused is left out.
 
-        Raises `Missing`.
+        Raises `PrerequisiteMissing`.
         """
         self._server = grpc.aio.server(options=_OPTIONS)
         handler = grpc.stream_stream_rpc_method_handler(
@@ -70,7 +70,7 @@ class AdsServer:
         try:
             self._server.add_insecure_port(f"unix:{path}")
         except RuntimeError as error:
-            raise Missing(f"{path} can't be listened on: {error}", where=str(path)) from error
+            raise PrerequisiteMissing(f"{path} can't be listened on: {error}", where=str(path)) from error
         await self._server.start()
 
     async def stop(self) -> None:

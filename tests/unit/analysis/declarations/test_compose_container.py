@@ -40,15 +40,15 @@ def test_every_option() -> None:
         network="none",
         hostname="front",
         domain="shop.example",
-        hosts={"a": "192.0.2.1", "b": "host-gateway"},
+        extra_hosts={"a": "192.0.2.1", "b": "host-gateway"},
         dns=("192.0.2.2",),
         dns_search=("corp.example",),
         dns_options=("ndots:3",),
         init=False,
-        terminal=True,
+        tty=True,
         stdin=True,
         stop_signal="SIGINT",
-        stop_s=65,
+        stop_grace_period_s=65,
         read_only=True,
         tmpfs={"/run": "size=1m,dev", "/tmp": ""},
         shm_bytes=2 << 20,
@@ -56,7 +56,7 @@ def test_every_option() -> None:
         ulimits={"nproc": Ulimit(soft=5, hard=5), "nofile": Ulimit(soft=1, hard=2)},
         groups=("4321",),
         sysctls={"net.core.somaxconn": "99"},
-        dropped=("CHOWN",),
+        cap_drop=("CHOWN",),
         oom_score=300,
         runtime="io.containerd.wasmedge.v1",
         labels={"team": "shop", "floor": "3"},
@@ -65,7 +65,7 @@ def test_every_option() -> None:
 
 def test_what_is_asked_for_without_end_has_one() -> None:
     container = facts("pids_limit: -1\nstop_grace_period: 1h\noom_score_adj: -900")["container"]
-    assert container == Container(pids=4096, stop_s=90)
+    assert container == Container(pids=4096, stop_grace_period_s=90)
     assert facts("deploy: {resources: {limits: {pids: 9}}}")["container"] == Container(pids=9)
 
 
@@ -218,10 +218,10 @@ def test_a_volume_of_several() -> None:
     structure = read(text)
     by_name = {component.name: component.facts.get("volumes") for component in structure.components}
     assert by_name["web"] == (Volume(name="code", path="/srv"), Volume(name="own", path="/own"))
-    assert by_name["cron"] == (Volume(name="code", path="/code", read_only=True, of="web"),)
+    assert by_name["cron"] == (Volume(name="code", path="/code", read_only=True, owner_component="web"),)
     assert by_name["db"] == (
-        Volume(name="code", path="/srv", read_only=True, of="web"),
-        Volume(name="own", path="/own", read_only=True, of="web"),
+        Volume(name="code", path="/srv", read_only=True, owner_component="web"),
+        Volume(name="own", path="/own", read_only=True, owner_component="web"),
     )
     assert [(e.from_, e.to, e.type) for e in structure.edges] == [("web", "db", "order"), ("cron", "web", "volume")]
 
@@ -240,7 +240,7 @@ def test_names_under_which_a_service_is_found() -> None:
 def test_capabilities_come_on_top_of_the_usual_ones() -> None:
     assert "CHOWN" in facts("cap_add: [KILL]")["capabilities"]  # type: ignore[operator]
     strict = facts("cap_add: [NET_BIND_SERVICE]\ncap_drop: [ALL]")
-    assert (strict["capabilities"], strict["container"]) == (("NET_BIND_SERVICE",), Container(dropped=("ALL",)))
+    assert (strict["capabilities"], strict["container"]) == (("NET_BIND_SERVICE",), Container(cap_drop=("ALL",)))
 
 
 def test_a_port_for_one_address_is_told() -> None:

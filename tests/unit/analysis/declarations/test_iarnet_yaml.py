@@ -9,7 +9,7 @@ from iarnet.analysis.declarations.iarnet_yaml import IarnetYaml
 from iarnet.analysis.files import TreeFiles
 from iarnet.analysis.memory import MemoryTree
 from iarnet.errors import InvalidComponent
-from iarnet.models.component import Build, Ejection, EnvVar, HealthCheck, Limits, Port, Volume
+from iarnet.models.component import Build, CircuitBreakerLimits, EnvVar, HealthCheck, OutlierDetection, Port, Volume
 from iarnet.models.resources import MIB, Resources
 
 SCHEMA = Path(__file__).parents[4] / "docs/schemas/iarnet.schema.json"
@@ -81,8 +81,8 @@ def test_a_component_with_everything() -> None:
             EnvVar(name="KEY", required=True),
         ),
         "health": HealthCheck(type="http", path="/healthz", interval_s=2),
-        "limits": Limits(requests=100, pending=5),
-        "ejection": Ejection(after=3, for_s=60),
+        "limits": CircuitBreakerLimits(requests=100, pending=5),
+        "ejection": OutlierDetection(after=3, for_s=60),
         "resources": Resources(cpu_millis=500, memory_bytes=256 * MIB),
         "volumes": (Volume(name="data", path="/data"),),
         "replicas": 2,

@@ -186,7 +186,7 @@ def test_without_dockerfiles_a_program_is_what_an_image_holds() -> None:
     [orders] = analysis.components
     assert (orders.name, orders.root, orders.framework, orders.image) == ("orders", "api", "flask", None)
     assert orders.build
-    assert orders.build.recipe
+    assert orders.build.dockerfile_inline
 
 
 def test_without_any_program_all_images_run() -> None:

@@ -267,7 +267,7 @@ def test_php_has_the_extensions_that_its_packages_need() -> None:
     }
     web = analyze(MemoryTree(files)).components[0]
     assert web.build
-    assert 'RUN ["docker-php-ext-install", "gd", "intl"]' in (web.build.recipe or "")
+    assert 'RUN ["docker-php-ext-install", "gd", "intl"]' in (web.build.dockerfile_inline or "")
 
 
 @pytest.mark.parametrize(
@@ -291,17 +291,17 @@ def test_php_is_as_new_as_its_packages_need(
     }
     web = analyze(MemoryTree(files)).components[0]
     assert web.build
-    assert (web.build.recipe or "").startswith(f"FROM php:{version}-apache\n")
+    assert (web.build.dockerfile_inline or "").startswith(f"FROM php:{version}-apache\n")
 
 
 def test_packages_that_come_with_the_code_are_not_installed() -> None:
     files = {"index.php": "<?php", "composer.json": '{"config": {"vendor-dir": "inc/vendor"}}'}
     [web] = analyze(MemoryTree(files)).components
     assert web.build
-    assert "composer" in (web.build.recipe or "")
+    assert "composer" in (web.build.dockerfile_inline or "")
     [web] = analyze(MemoryTree({**files, "inc/vendor/autoload.php": "<?php"})).components
     assert web.build
-    assert "composer" not in (web.build.recipe or "")
+    assert "composer" not in (web.build.dockerfile_inline or "")
 
 
 @pytest.mark.parametrize(
@@ -321,5 +321,5 @@ def test_scripts_of_php_pages_are_made_where_git_has_none(
     files = {"public/index.php": "<?php", "package.json": json.dumps(manifest), ".gitignore": ignored}
     [web] = analyze(MemoryTree({**files, "composer.json": "{}"})).components
     assert web.build
-    assert ('RUN ["npm", "run"' in (web.build.recipe or "")) == bool(made)
-    assert f'RUN ["npm", "run", "{made}"]' in (web.build.recipe or "") or not made
+    assert ('RUN ["npm", "run"' in (web.build.dockerfile_inline or "")) == bool(made)
+    assert f'RUN ["npm", "run", "{made}"]' in (web.build.dockerfile_inline or "") or not made

@@ -87,7 +87,7 @@ def test_pages_of_next_know_the_address_that_people_have() -> None:
     }
     [web] = analyze(MemoryTree(files)).components
     assert web.build
-    start = (web.build.recipe or "").rpartition("CMD ")[2]
+    start = (web.build.dockerfile_inline or "").rpartition("CMD ")[2]
     assert "grep -rlsF http://localhost:3000 .next/static" in start
     assert "$NEXT_PUBLIC_APP_URL#g" in start
     assert start.endswith('; exec next start"]\n')

@@ -73,7 +73,7 @@ def test_the_workspace_may_be_an_application_itself() -> None:
     [component] = components(files).values()
     assert (component.start_command, component.ports[0].port) == ("node dist/shop/main.js", 4100)
     assert component.build is not None
-    assert 'RUN ["npx", "nx", "build", "shop"]' in (component.build.recipe or "")
+    assert 'RUN ["npx", "nx", "build", "shop"]' in (component.build.dockerfile_inline or "")
 
 
 def test_it_reads_what_its_libraries_read() -> None:
@@ -104,7 +104,7 @@ def test_applications_of_nest(kind: str) -> None:
     assert made.keys() == ({"users", "mails"} if kind == "application" else {"users"})
     assert made["users"].start_command == "node dist/apps/users/main"
     assert made["users"].build
-    assert 'RUN ["npx", "nest", "build", "users"]' in (made["users"].build.recipe or "")
+    assert 'RUN ["npx", "nest", "build", "users"]' in (made["users"].build.dockerfile_inline or "")
 
 
 SHOP = {

@@ -216,11 +216,11 @@ def test_rails_has_its_tables_and_its_key() -> None:
     files = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
     (web,) = analyze(MemoryTree(files)).components
     assert web.build
-    assert "bundle exec rails db:prepare; exec bundle exec rails server" in (web.build.recipe or "")
+    assert "bundle exec rails db:prepare; exec bundle exec rails server" in (web.build.dockerfile_inline or "")
     key = next(one for one in web.env if one.name == "SECRET_KEY_BASE")
     assert (key.value, key.secret) == ("{secret}{secret}", "keys/secret-key-base"), "Phoenix asks for 64 letters"
     released = analyze(MemoryTree({**files, "Procfile": "web: puma\nrelease: rails db:migrate\n"})).components
-    assert not any("db:prepare" in (one.build.recipe or "") for one in released if one.build)
+    assert not any("db:prepare" in (one.build.dockerfile_inline or "") for one in released if one.build)
 
 
 def test_symfony_runs_for_production_and_makes_its_tables() -> None:
@@ -231,8 +231,10 @@ def test_symfony_runs_for_production_and_makes_its_tables() -> None:
     told = {one.name: one.value for one in web.env}
     assert told["APP_SECRET"] == "{secret}"
     assert web.build
-    assert 'ENV APP_ENV="prod"' in (web.build.recipe or "")
-    assert "php bin/console doctrine:migrations:migrate --no-interaction; exec apache2" in (web.build.recipe or "")
+    assert 'ENV APP_ENV="prod"' in (web.build.dockerfile_inline or "")
+    assert "php bin/console doctrine:migrations:migrate --no-interaction; exec apache2" in (
+        web.build.dockerfile_inline or ""
+    )
 
 
 def test_elixir() -> None:
@@ -255,7 +257,7 @@ def test_elixir() -> None:
 def test_a_script_that_starts_django_knows_what_comes_before() -> None:
     (web,) = analyze(MemoryTree(DJANGO | {"Procfile": "web: bash run.sh\n"})).components
     assert web.build
-    assert 'CMD ["bash", "run.sh"]' in (web.build.recipe or "")
+    assert 'CMD ["bash", "run.sh"]' in (web.build.dockerfile_inline or "")
 
 
 def test_an_image_of_its_own_finds_nodes_tools_where_npm_does() -> None:

@@ -17,7 +17,7 @@ def test_in_a_generated_image_they_listen_to_everybody() -> None:
     analysis = run({"till/go.mod": "module a\n", "till/main.go": GO})
     [api] = analysis.components
     assert api.build
-    lines = (api.build.recipe or "").split("\n")
+    lines = (api.build.dockerfile_inline or "").split("\n")
     at = lines.index("COPY . .")
     assert lines[at + 1] == r"""RUN ["sed", "-i", "4s/127\\.0\\.0\\.1\\|localhost/0.0.0.0/", "./main.go"]"""
     assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("loopback", "info")]
@@ -34,7 +34,7 @@ def test_where_no_host_is_said_it_is_added() -> None:
     [users] = run(files | {"src/main.ts": main}).components
     assert users.build
     assert r"""RUN ["sed", "-i", "3s/\\bport\\b/host: '0.0.0.0', port/", "./src/main.ts"]""" in (
-        users.build.recipe or ""
+        users.build.dockerfile_inline or ""
     )
 
 
@@ -48,5 +48,5 @@ def test_django_answers_under_every_name_that_leads_to_it(hosts: str) -> None:
     analysis = analyze(MemoryTree(files))
     build = analysis.components[0].build
     assert build
-    assert """RUN ["sed", "-i", "2s/= *[[(]/&'*', /", "./shop/settings.py"]""" in (build.recipe or "")
+    assert """RUN ["sed", "-i", "2s/= *[[(]/&'*', /", "./shop/settings.py"]""" in (build.dockerfile_inline or "")
     assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("hosts", "info")]

@@ -13,7 +13,7 @@ def copied(files: dict[str, str]) -> str:
     """The line after the one that copies the sources."""
     [component] = analyze(MemoryTree(files)).components
     assert component.build
-    lines = (component.build.recipe or "").split("\n")
+    lines = (component.build.dockerfile_inline or "").split("\n")
     return next(after for line, after in pairwise(lines) if line.endswith(" . ."))
 
 

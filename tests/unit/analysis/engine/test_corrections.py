@@ -3,8 +3,16 @@ import pytest
 from iarnet.analysis.corrections import apply_corrections, check_values
 from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import Settings
-from iarnet.models.component import Build, Component, Ejection, EnvVar, HealthCheck, Limits, Port
+from iarnet.models.app import AppOverrides
+from iarnet.models.component import (
+    Build,
+    CircuitBreakerLimits,
+    Component,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+)
 from iarnet.models.container import File
 from iarnet.models.resources import MIB
 
@@ -26,7 +34,7 @@ ANALYSIS = Analysis(
 
 
 def corrected(component: str, **values: str) -> Component:
-    settings = Settings(values={f"{component}.{key.replace('__', '.')}": value for key, value in values.items()})
+    settings = AppOverrides(values={f"{component}.{key.replace('__', '.')}": value for key, value in values.items()})
     analysis = apply_corrections(ANALYSIS, settings)
     assert [e.detector for e in analysis.evidence] == ["user"] * len(values)
     return next(c for c in analysis.components if c.name == component)
@@ -67,7 +75,7 @@ def test_what_no_component_could_be_set_to_is_known_without_an_analysis() -> Non
 )
 def test_what_can_not_be_is_refused_with_its_key(key: str, value: str, message: str, hint: str) -> None:
     with pytest.raises(InvalidInput) as refused:
-        apply_corrections(ANALYSIS, Settings(values={key: value}))
+        apply_corrections(ANALYSIS, AppOverrides(values={key: value}))
     assert message in refused.value.message
     assert refused.value.where == key
     assert hint in refused.value.hint
@@ -76,18 +84,18 @@ def test_what_can_not_be_is_refused_with_its_key(key: str, value: str, message: 
 def test_what_is_in_a_file_is_a_stored_secret() -> None:
     key = File(name="key", path="/run/secrets/key")
     analysis = Analysis(tree="t", components=(Component(name="api", kind="api", image="a", files=(key,)),))
-    changed = apply_corrections(analysis, Settings(secrets={"api.file.key": "shop/key"})).components[0]
+    changed = apply_corrections(analysis, AppOverrides(secrets={"api.file.key": "shop/key"})).components[0]
     assert changed.files == (key.model_copy(update={"secret": "shop/key"}),)
     with pytest.raises(InvalidInput, match="has no file 'kex'") as unknown:
-        apply_corrections(analysis, Settings(secrets={"api.file.kex": "shop/key"}))
+        apply_corrections(analysis, AppOverrides(secrets={"api.file.kex": "shop/key"}))
     assert unknown.value.hint == "did you mean 'key'?"
     with pytest.raises(InvalidInput, match="--secret"):
-        apply_corrections(analysis, Settings(values={"api.file.key": "in clear"}))
+        apply_corrections(analysis, AppOverrides(values={"api.file.key": "in clear"}))
 
 
 def test_only_settings_can_be_secret() -> None:
     with pytest.raises(InvalidInput, match="can't be a secret"):
-        apply_corrections(ANALYSIS, Settings(secrets={"api.image": "x"}))
+        apply_corrections(ANALYSIS, AppOverrides(secrets={"api.image": "x"}))
 
 
 def test_fields_of_a_component() -> None:
@@ -99,7 +107,7 @@ def test_fields_of_a_component() -> None:
 
 
 def test_a_port_takes_everything_with_it() -> None:
-    analysis = apply_corrections(ANALYSIS, Settings(values={"api.port": "9000"}))
+    analysis = apply_corrections(ANALYSIS, AppOverrides(values={"api.port": "9000"}))
     web, api, _ = analysis.components
     assert [port.port for port in api.ports] == [9000]
     assert api.health == HealthCheck(port=9000)
@@ -117,7 +125,7 @@ def test_publishing(value: str, publish: str, host: int | None) -> None:
 
 
 def test_settings_and_secrets() -> None:
-    given = Settings(values={"api.env.DEBUG": "1"}, secrets={"api.env.TOKEN": "shop/api/token"})
+    given = AppOverrides(values={"api.env.DEBUG": "1"}, secrets={"api.env.TOKEN": "shop/api/token"})
     analysis = apply_corrections(ANALYSIS, given)
     assert analysis.components[1].env == (
         EnvVar(name="DEBUG", value="1"),
@@ -129,8 +137,11 @@ def test_settings_and_secrets() -> None:
 
 def test_bounds_by_parts() -> None:
     api = corrected("api", limits__requests="9", limits__pending="2", ejection__for="1m", ejection__after="3")
-    assert (api.limits, api.ejection) == (Limits(requests=9, pending=2), Ejection(after=3, for_s=60))
-    assert corrected("api", limits__requests="none").limits == Limits()
+    assert (api.limits, api.ejection) == (
+        CircuitBreakerLimits(requests=9, pending=2),
+        OutlierDetection(after=3, for_s=60),
+    )
+    assert corrected("api", limits__requests="none").limits == CircuitBreakerLimits()
 
 
 def test_health_by_parts() -> None:

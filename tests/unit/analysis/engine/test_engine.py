@@ -176,7 +176,7 @@ def test_a_compose_build_without_its_dockerfile_is_generated() -> None:
     analysis = run({"compose.yaml": "services:\n  web: {build: app}\n", **flask(root="app")})
     build = named(analysis, "web").build
     assert build is not None
-    assert build.recipe is not None
+    assert build.dockerfile_inline is not None
     assert build.context == "app"
     assert "no-dockerfile" in codes(analysis)
 
@@ -188,7 +188,9 @@ def test_files_that_compose_mounts_are_baked_into_the_image() -> None:
     analysis = run({"compose.yaml": text, "init.sql": "select 1", **flask("DATABASE_URL")})
     db = named(analysis, "db")
     assert db.image is None
-    assert db.build == Build(recipe='FROM postgres:15\nCOPY ["init.sql", "/docker-entrypoint-initdb.d/init.sql"]\n')
+    assert db.build == Build(
+        dockerfile_inline='FROM postgres:15\nCOPY ["init.sql", "/docker-entrypoint-initdb.d/init.sql"]\n'
+    )
     assert (db.kind, db.port and db.port.port) == ("database", 5432)
 
 

@@ -19,7 +19,7 @@ READS = {**PAGES, "client/src/api.js": "fetch(import.meta.env.VITE_API_URL + '/t
 
 def recipe(files: dict[str, str], name: str = "client") -> str:
     component = next(c for c in found(files).components if c.name == name)
-    return (component.build and component.build.recipe) or ""
+    return (component.build and component.build.dockerfile_inline) or ""
 
 
 def found(files: dict[str, str]) -> Analysis:

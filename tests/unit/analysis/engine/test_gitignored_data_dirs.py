@@ -7,7 +7,7 @@ from iarnet.models.component import Component
 
 def program(files: dict[str, str]) -> tuple[Component, str]:
     component = analyze(MemoryTree({"index.php": "<?php", **files})).components[0]
-    return component, (component.build and component.build.recipe) or ""
+    return component, (component.build and component.build.dockerfile_inline) or ""
 
 
 def test_data_is_kept_whether_it_is_there_yet_or_not() -> None:

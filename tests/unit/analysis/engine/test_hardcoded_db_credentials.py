@@ -14,7 +14,7 @@ TABLE = "CREATE DATABASE shop;\nUSE shop;\nCREATE TABLE `goods` (id INT);\nINSER
 def parts(files: dict[str, str]) -> tuple[str, Component]:
     """The recipe of the program, and its database."""
     components = analyze(MemoryTree(files)).components
-    recipe = next(c.build.recipe or "" for c in components if c.build)
+    recipe = next(c.build.dockerfile_inline or "" for c in components if c.build)
     return recipe, next(c for c in components if c.kind == "database")
 
 

@@ -68,7 +68,7 @@ def test_a_new_folder_belongs_to_who_runs_the_program() -> None:
     build = found("WORKDIR /srv\nUSER 1000\nENV DATA=/kept/shop.db\n").build
     assert build
     assert build.dockerfile is None
-    assert (build.recipe or "").endswith("\nWORKDIR /kept\nWORKDIR /srv\n")
+    assert (build.dockerfile_inline or "").endswith("\nWORKDIR /kept\nWORKDIR /srv\n")
     made = found("USER 1000\nRUN mkdir /data\n").build
     assert made
     assert made.dockerfile == "Dockerfile"

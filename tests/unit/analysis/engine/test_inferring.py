@@ -147,16 +147,16 @@ def test_what_is_numbered_goes_on_from_the_one_before() -> None:
     app = "from flask import Flask\napp = Flask(__name__)\n"
     parts = {f"part{number}/shop/__init__.py": app for number in (1, 2, 10)}
     [api] = analyze(MemoryTree({"requirements.txt": "flask\n", **parts})).components
-    assert "part10.shop:app" in ((api.build and api.build.recipe) or "")
+    assert "part10.shop:app" in ((api.build and api.build.dockerfile_inline) or "")
 
 
 def test_code_tells_how_old_its_packages_are() -> None:
     code = "from flask import Flask\napp = Flask(__name__)\ndb.create_all(app=app)\n"
     [api] = analyze(MemoryTree({"requirements.txt": "flask\nFlask-SQLAlchemy\n", "app.py": code})).components
-    recipe = (api.build and api.build.recipe) or ""
+    recipe = (api.build and api.build.dockerfile_inline) or ""
     assert '"flask-sqlalchemy<=2.99", "flask<2.3", "sqlalchemy<2", "werkzeug<3"' in recipe
     [api] = analyze(MemoryTree({"requirements.txt": "flask\nFlask-SQLAlchemy==3.1.1\n", "app.py": code})).components
-    assert "flask-sqlalchemy<" not in ((api.build and api.build.recipe) or "")
+    assert "flask-sqlalchemy<" not in ((api.build and api.build.dockerfile_inline) or "")
 
 
 def test_gunicorn_answers_only_once_the_program_is_loaded() -> None:
@@ -171,7 +171,9 @@ def test_packages_of_the_folder_above_are_found_there() -> None:
     code = {"server.js": "require('express')().listen(5000)", "client/src/a.js": "import empty from 'is-empty'\n"}
     manifest = {"scripts": {"build": "react-scripts build"}, "dependencies": {"react-scripts": "5"}}
     components = analyze(MemoryTree({**top, **code, "client/package.json": json.dumps(manifest)})).components
-    recipes = {component.name: (component.build and component.build.recipe) or "" for component in components}
+    recipes = {
+        component.name: (component.build and component.build.dockerfile_inline) or "" for component in components
+    }
     assert '"--no-fund", "is-empty@^1.2"]' in recipes["client"]
 
 
@@ -179,5 +181,5 @@ def test_what_requirements_forget_and_code_imports_is_installed() -> None:
     code = "from flask import Flask\nfrom flask_migrate import Migrate\nimport dotenv, shop\napp = Flask(__name__)\n"
     files = {"requirements.txt": "flask==3.0.3\n", "app.py": code, "shop.py": "import requests\nimport unheard_of\n"}
     [api] = analyze(MemoryTree({**files, "dotenv/__init__.py": ""})).components
-    recipe = (api.build and api.build.recipe) or ""
+    recipe = (api.build and api.build.dockerfile_inline) or ""
     assert '"--requirement", "requirements.txt", "flask-migrate", "requests"]' in recipe

@@ -133,4 +133,6 @@ def test_servers_that_listen_to_their_own_machine_listen_to_everybody(name: str,
     files["src/a/test/application.yml"] = "server:\n  address: localhost\n"
     [component] = analyze(MemoryTree(files)).components
     assert component.build
-    assert f'"{line}s/127\\\\.0\\\\.0\\\\.1\\\\|localhost/0.0.0.0/", "./{name}"' in (component.build.recipe or "")
+    assert f'"{line}s/127\\\\.0\\\\.0\\\\.1\\\\|localhost/0.0.0.0/", "./{name}"' in (
+        component.build.dockerfile_inline or ""
+    )

@@ -435,7 +435,7 @@ def test_a_dockerfile_that_packs_what_no_clone_has_is_not_used(
     analysis = analyze(MemoryTree({**program, **dockerfile, **declared}))
     [found] = analysis.components
     assert found.build
-    assert found.build.recipe
+    assert found.build.dockerfile_inline
     assert found.start_command != "run"
     [said] = [warning for warning in analysis.warnings if warning.code == "built-before"]
     assert f"packs {packed}," in said.message
@@ -447,7 +447,7 @@ def test_a_dockerfile_that_copies_pages_which_nobody_has_built_is_not_used() -> 
     text = "FROM node\nCOPY . .\nRUN npm ci\nCMD node server.js\n"
     [found] = analyze(MemoryTree({**NODE, **server, "Dockerfile": text})).components
     assert found.build
-    assert found.build.recipe
+    assert found.build.dockerfile_inline
     for built in ({"Dockerfile": text.replace("ci", "ci && npm run build")}, {"Dockerfile": text, "site/a.css": ""}):
         [found] = analyze(MemoryTree({**NODE, **server, **built})).components
         assert found.build
@@ -551,9 +551,9 @@ def test_a_program_that_a_release_packs_is_compiled_in_front(copy: str, copied: 
     dockerfile = f'# as released\nARG BASE=alpine\nFROM $BASE\n{copy}\nCOPY settings /etc\nEXPOSE 90\nCMD ["kiosk"]\n'
     [component] = found({**GO, "Dockerfile": dockerfile, "settings/x.toml": ""}).values()
     assert component.build
-    assert component.build.recipe
+    assert component.build.dockerfile_inline
     assert [port.port for port in component.ports] == [90]
-    lines = component.build.recipe.splitlines()
+    lines = component.build.dockerfile_inline.splitlines()
     assert lines[1] == "ARG BASE=alpine"
     assert lines.index("RUN mv /out/program /kiosk") < lines.index("FROM $BASE") < lines.index(copied)
     assert lines[-1] == 'CMD ["kiosk"]'
@@ -562,7 +562,7 @@ def test_a_program_that_a_release_packs_is_compiled_in_front(copy: str, copied: 
 def test_what_a_release_packs_together_is_not_taken_apart() -> None:
     [component] = found({**GO, "Dockerfile": "FROM alpine\nCOPY kiosk main.go /\nCMD /kiosk\n"}).values()
     assert component.build
-    assert "FROM busybox" in (component.build.recipe or "")
+    assert "FROM busybox" in (component.build.dockerfile_inline or "")
 
 
 @pytest.mark.parametrize("exposes", ["EXPOSE 9000\n", ""])
@@ -588,7 +588,9 @@ def test_processes_of_one_image_share_what_it_keeps() -> None:
         "Procfile": "web: node index.js\nworker: node index.js --work\n",
     }
     analysis = analyze(MemoryTree(files))
-    kept = {component.name: [volume.of for volume in component.volumes] for component in analysis.components}
+    kept = {
+        component.name: [volume.owner_component for volume in component.volumes] for component in analysis.components
+    }
     assert kept == {"web": [None], "worker": ["web"]}
     assert ("worker", "web") in [(edge.from_, edge.to) for edge in analysis.edges]
 
@@ -636,4 +638,4 @@ def test_an_empty_dockerfile_keeps_no_program_from_being_built() -> None:
     files = {f"api/{name}": text for name, text in code.items()}
     [api] = analyze(MemoryTree({**files, "compose.yaml": "services: {}"})).components
     assert api.build
-    assert api.build.recipe
+    assert api.build.dockerfile_inline

@@ -21,7 +21,7 @@ def shop(line: str, *, path: str = "orders/index.js", **more: str) -> Analysis:
 
 
 def recipe(analysis: Analysis) -> str:
-    return next(c.build.recipe or "" for c in analysis.components if c.name == "orders" and c.build)
+    return next(c.build.dockerfile_inline or "" for c in analysis.components if c.name == "orders" and c.build)
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])

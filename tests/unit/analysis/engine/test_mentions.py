@@ -53,7 +53,7 @@ def test_a_proxy_that_is_only_configured_becomes_a_component() -> None:
     proxy = next(component for component in analysis.components if component.name == "proxy")
     assert (proxy.kind, proxy.ports[0].port, proxy.root) == ("web", 8088, "proxy")
     assert proxy.build
-    assert "COPY nginx.conf /etc/nginx/conf.d/default.conf" in (proxy.build.recipe or "")
+    assert "COPY nginx.conf /etc/nginx/conf.d/default.conf" in (proxy.build.dockerfile_inline or "")
     assert [(edge.from_, edge.to) for edge in analysis.edges] == [("proxy", "backend")]
 
 
@@ -128,7 +128,7 @@ def test_pages_lead_to_their_server_as_for_developers() -> None:
     def recipe(text: str) -> str:
         files = {**server, **vite, "web/index.html": "<div id=a>", "web/vite.config.ts": text}
         web = next(component for component in found(files).components if component.name == "web")
-        return (web.build.recipe if web.build else "") or ""
+        return (web.build.dockerfile_inline if web.build else "") or ""
 
     assert "'proxy_pass http://api:5001;'" in recipe(config % "")
     assert "rewrite" not in recipe(config % "")

@@ -18,7 +18,7 @@ BESIDE = {"php/db.php": "<?php $db = new mysqli('localhost', 'root', '', 'jobs')
 def test_the_whole_is_served_from_where_their_links_begin(page: str, shown: str, led: bool) -> None:
     components = analyze(MemoryTree({**BESIDE, "main/index.php": page})).components
     web = next(component for component in components if component.build)
-    recipe = (web.build.recipe if web.build else None) or ""
+    recipe = (web.build.dockerfile_inline if web.build else None) or ""
     assert [component.kind for component in components] == ["web", "database"]
     assert f"s!/var/www/html!{shown}!g" in recipe
     assert ("RedirectMatch ^/$ /main/" in recipe) == led

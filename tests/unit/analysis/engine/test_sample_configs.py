@@ -8,7 +8,7 @@ from iarnet.analysis.memory import MemoryTree
 
 def steps(files: dict[str, str]) -> list[str]:
     web = analyze(MemoryTree({"index.php": "<?php", **files})).components[0]
-    recipe = (web.build and web.build.recipe) or ""
+    recipe = (web.build and web.build.dockerfile_inline) or ""
     return [line for line in recipe.splitlines() if line.startswith("RUN cp ")]
 
 

@@ -22,7 +22,7 @@ def found(files: dict[str, str]) -> dict[str, Component]:
 def linked(component: Component) -> list[str]:
     """Places that lead into the volume."""
     assert component.build
-    words = (component.build.recipe or "").split()
+    words = (component.build.dockerfile_inline or "").split()
     return [words[at + 3] for at, word in enumerate(words) if word == "ln"]
 
 
@@ -91,8 +91,8 @@ def test_it_is_kept_where_the_library_looks_for_it() -> None:
 
 def test_processes_of_one_program_have_the_same() -> None:
     components = found({**DJANGO, "Procfile": "web: gunicorn shop.wsgi\nworker: celery -A shop worker\n"})
-    assert [volume.of for volume in components["web"].volumes] == [None]
-    assert [volume.of for volume in components["worker"].volumes] == ["web"]
+    assert [volume.owner_component for volume in components["web"].volumes] == [None]
+    assert [volume.owner_component for volume in components["worker"].volumes] == ["web"]
 
 
 def test_who_has_a_server_for_its_data_keeps_no_file() -> None:
@@ -128,8 +128,8 @@ def test_an_image_of_the_repository_s_own_keeps_it_where_it_has_a_shell(base: st
     assert [volume.path for volume in web.volumes] == ["/data"] * bool(links)
     before, _, after = links.partition("{}")
     assert web.build
-    assert before in (web.build.recipe or "")
-    assert (web.build.recipe or "").endswith(after)
+    assert before in (web.build.dockerfile_inline or "")
+    assert (web.build.dockerfile_inline or "").endswith(after)
 
 
 @pytest.mark.parametrize(("more", "place"), [({}, "/app/data"), ({"data/prices.csv": "1"}, "/data")])

@@ -13,7 +13,7 @@ DJANGO = {
 
 def web(files: dict[str, str]) -> tuple[Component, str]:
     component = analyze(MemoryTree(files)).components[0]
-    return component, (component.build and component.build.recipe) or ""
+    return component, (component.build and component.build.dockerfile_inline) or ""
 
 
 def test_python_is_told_by_its_image_or_by_a_setting() -> None:

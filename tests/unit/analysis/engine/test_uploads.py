@@ -12,7 +12,7 @@ SERVES = "require('express')().listen(4321)\n"
 
 def program(files: dict[str, str]) -> tuple[Component, str]:
     component = next(c for c in analyze(MemoryTree(files)).components if c.build)
-    return component, (component.build and component.build.recipe) or ""
+    return component, (component.build and component.build.dockerfile_inline) or ""
 
 
 def test_the_folder_that_uploads_are_laid_into_is_kept() -> None:
@@ -104,7 +104,7 @@ def test_rails_has_a_folder_for_files_and_databases(database: str, own: str, kep
 def test_workers_have_the_same_folder() -> None:
     files = {**RAILS, "Procfile": "web: bundle exec puma\njobs: bundle exec sidekiq\nrelease: bin/rails db:migrate\n"}
     analysis = analyze(MemoryTree(files))
-    found = {c.name: [(volume.path, volume.of) for volume in c.volumes] for c in analysis.components}
+    found = {c.name: [(volume.path, volume.owner_component) for volume in c.volumes] for c in analysis.components}
     assert found == {"web": [("/app/storage", None)], "jobs": [("/app/storage", "web")], "release": []}
     assert ("jobs", "web", "volume") in [(edge.from_, edge.to, edge.type) for edge in analysis.edges]
 

@@ -10,4 +10,4 @@ COMPOSE = "services: {web: {build: ., volumes: ['./data:/app/data', './conf:/con
 def test_a_new_volume_belongs_to_who_runs_the_program() -> None:
     [found] = analyze(MemoryTree({**PROGRAM, "compose.yaml": COMPOSE})).components
     assert found.build
-    assert "RUN mkdir -p /app/data && chown 1000 /app/data\nUSER 1000" in (found.build.recipe or "")
+    assert "RUN mkdir -p /app/data && chown 1000 /app/data\nUSER 1000" in (found.build.dockerfile_inline or "")

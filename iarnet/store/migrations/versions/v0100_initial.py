@@ -1,26 +1,26 @@
-"""The first schema.
-
-Forward only: an older version refuses a newer database, and the way back is a backup.
-"""
+"""Initial schema. Migrations are forward only; restore a backup to go back."""
 
 import sqlalchemy as sa
 from alembic import op
 
 from iarnet.store.columns import Moment
 
-revision = "0001"
+revision = "0100"
 down_revision = None
 
 
 def upgrade() -> None:
-    _intent()
-    _story()
-    _snapshots()
-    _running()
-    _ledger()
+    """Create all tables."""
+    _create_configuration_tables()
+    _create_history_tables()
+    _create_revision_tables()
+    _create_instance_tables()
+    _create_ledger_tables()
+    _create_traffic_tables()
+    _create_domain_tables()
 
 
-def _intent() -> None:
+def _create_configuration_tables() -> None:
     op.create_table(
         "apps",
         sa.Column("name", sa.Text, primary_key=True),
@@ -45,9 +45,14 @@ def _intent() -> None:
         sa.Column("sealed", sa.LargeBinary, nullable=False),
         sa.Column("written_at", Moment, nullable=False),
     )
+    op.create_table(
+        "installation",
+        sa.Column("only", sa.Integer, primary_key=True, autoincrement=False),
+        sa.Column("owner", sa.Text, nullable=False),
+    )
 
 
-def _story() -> None:
+def _create_history_tables() -> None:
     op.create_table(
         "deployments",
         sa.Column("id", sa.Text, primary_key=True),
@@ -66,6 +71,8 @@ def _story() -> None:
         sa.Column("plan", sa.Text),
         sa.Column("started_at", Moment, nullable=False),
         sa.Column("finished_at", Moment),
+        sa.Column("trace", sa.Text, nullable=False, server_default=sa.text("''")),
+        sa.Column("request", sa.Text),
         sa.UniqueConstraint("app", "number"),
     )
     op.create_table(
@@ -77,29 +84,29 @@ def _story() -> None:
     )
 
 
-def _snapshots() -> None:
+def _create_revision_tables() -> None:
     op.create_table(
         "sources",
-        _app(),
+        _app_key(),
         sa.Column("commit", sa.Text, primary_key=True),
         sa.Column("source", sa.Text, nullable=False),
         sa.Column("fetched_at", Moment, nullable=False),
     )
     op.create_table(
         "analyses",
-        _app(),
+        _app_key(),
         sa.Column("tree", sa.Text, primary_key=True),
         sa.Column("analysis", sa.Text, nullable=False),
     )
     op.create_table(
         "revisions",
-        _app(),
+        _app_key(),
         sa.Column("number", sa.Integer, primary_key=True, autoincrement=False),
         sa.Column("revision", sa.Text, nullable=False),
     )
     op.create_table(
         "build_logs",
-        _app(),
+        _app_key(),
         sa.Column("component", sa.Text, primary_key=True),
         sa.Column("image", sa.Text, nullable=False),
         sa.Column("lines", sa.Text, nullable=False),
@@ -107,7 +114,7 @@ def _snapshots() -> None:
     )
 
 
-def _running() -> None:
+def _create_instance_tables() -> None:
     op.create_table(
         "instances",
         sa.Column("name", sa.Text, primary_key=True),
@@ -126,7 +133,7 @@ def _running() -> None:
     )
 
 
-def _ledger() -> None:
+def _create_ledger_tables() -> None:
     op.create_table(
         "leases",
         sa.Column("id", sa.Text, primary_key=True),
@@ -146,11 +153,64 @@ def _ledger() -> None:
         "ports",
         sa.Column("provider_id", sa.Text, primary_key=True),
         sa.Column("port", sa.Integer, primary_key=True, autoincrement=False),
+        sa.Column("transport", sa.Text, primary_key=True),
         sa.Column("app", sa.Text, nullable=False, index=True),
         sa.Column("key", sa.Text, nullable=False),
         sa.UniqueConstraint("provider_id", "app", "key"),
     )
 
 
-def _app() -> sa.Column[str]:
+def _create_traffic_tables() -> None:
+    op.create_table(
+        "services",
+        sa.Column("provider_id", sa.Text, primary_key=True),
+        sa.Column("name", sa.Text, primary_key=True),
+        _app_reference(),
+        sa.Column("service", sa.Text, nullable=False),
+    )
+    op.create_table(
+        "endpoints",
+        sa.Column("instance", sa.Text, primary_key=True),
+        sa.Column("provider_id", sa.Text, primary_key=True),
+        _app_reference(),
+        sa.Column("component", sa.Text, nullable=False),
+        sa.Column("endpoint", sa.Text, nullable=False),
+    )
+    op.create_table(
+        "routes",
+        sa.Column("id", sa.Text, primary_key=True),
+        _app_reference(),
+        sa.Column("route", sa.Text, nullable=False),
+    )
+    version = op.create_table(
+        "traffic_version", sa.Column("version", sa.BigInteger, primary_key=True, autoincrement=False)
+    )
+    op.execute(version.insert().values(version=0))
+
+
+def _create_domain_tables() -> None:
+    op.create_table(
+        "domains",
+        sa.Column("host", sa.Text, primary_key=True),
+        sa.Column("app", sa.Text, sa.ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
+        sa.Column("domain", sa.Text, nullable=False),
+    )
+    op.create_table("certificates", _host_key(), sa.Column("certificate", sa.Text, nullable=False))
+    op.create_table(
+        "challenges",
+        _host_key(),
+        sa.Column("token", sa.Text, primary_key=True),
+        sa.Column("challenge", sa.Text, nullable=False),
+    )
+
+
+def _app_key() -> sa.Column[str]:
     return sa.Column("app", sa.Text, sa.ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True)
+
+
+def _app_reference() -> sa.Column[str]:
+    return sa.Column("app", sa.Text, sa.ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True)
+
+
+def _host_key() -> sa.Column[str]:
+    return sa.Column("host", sa.Text, sa.ForeignKey("domains.host", ondelete="CASCADE"), primary_key=True)
