@@ -1,4 +1,4 @@
-"""The program `iarnet`, as it is started."""
+"""Entry point of the `iarnet` command."""
 
 import gc
 
@@ -6,11 +6,14 @@ from iarnet.runtime import gc_tuning
 
 
 def main() -> None:
-    """What an import makes stays until the end: to look for garbage among it takes a fifth of a short command."""
+    """Run the command line, with garbage collection disabled during imports.
+
+    Imported objects live until exit, and scanning them would take a fifth of a short command's run time.
+    """
     gc.disable()
     from iarnet.cli.main import main as run
 
-    gc_tuning.settle()
+    gc_tuning.freeze_and_enable_gc()
     run()
 
 

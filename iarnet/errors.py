@@ -1,60 +1,49 @@
-"""Every refusal, as one tree. Each says what was wrong (`message`), where, and what to do next (`hint`).
+"""The error hierarchy. Each error says what went wrong (`message`), where, and what to do next (`hint`).
+
+The number is the HTTP status; a class without one inherits it.
 
 IarnetError
-├── BadRequest          400  the request can't be carried out as it is written
-│   ├── InvalidInput         a value of the wrong form
-│   │   └── InvalidCertificate 422  one that can't be used, or not for that name
-│   ├── InvalidConfig        a configuration key or value
-│   ├── InvalidUrl           a repository address that is not allowed
-│   ├── InvalidComponent     a component description that contradicts itself
-│   ├── NothingToRun    422  a repository in which analysis finds no component
-│   ├── DependencyCycle 422  components that need each other in a circle
-│   ├── MissingVariable  422  a required setting that nobody has given
-│   ├── WrongWorkflowId      a workflow started under an ID that is not its lock
-│   └── PayloadTooLarge 413  more than a workflow can carry
-├── Unauthorized        401  no token, or not a valid one
-├── Forbidden           403  a foreign Host or Origin
-├── NotFound            404  no such app, component, provider, revision, deployment …
-├── Conflict            409  at odds with what is there
-│   ├── AlreadyExists        a name that is taken
-│   ├── ChangeInProgress     another change of the app runs
-│   ├── PortTaken            a host port that something else holds
-│   ├── SpecMismatch         an object of this name exists and is not ours or not the same
-│   └── StaleEpoch           a newer change has taken over
-├── SourceError         502  the repository can't be had
-│   ├── RepositoryNotFound
-│   ├── RefNotFound
-│   ├── AccessDenied
-│   └── SourceTooLarge
-├── BuildFailed         422  a Dockerfile that does not build
-├── InsufficientCapacity              409  no provider can take a component
-├── ProviderError       502  a provider answered with an error
-│   ├── ProviderUnavailable  it can't be reached (retryable)
-│   ├── NodeUnreachable      the node that owns it does not answer
-│   ├── ImageUnavailable     an image that can't be had
-│   └── ProviderRefused      it says no, and will again
-├── InstanceFailed      422  it ended or never became ready
-│   ├── InstanceExited
-│   ├── NotReady
-│   └── WrongPort            it listens elsewhere than it is said to
-├── GatewayError        502  the data plane that leads traffic to instances
-│   ├── GatewayUnavailable   it does not answer (retryable)
-│   └── GatewayRefused  422  it does not accept a configuration; the last good one stays
-├── AuthorityError      502  who signs certificates gives none
-│   ├── AuthorityUnavailable 503  it does not answer
-│   ├── AuthorityRefused 422  it says no, or could not convince itself that the name is ours
-│   └── RateLimited     429  it was asked too often
-├── Cancelled           409  somebody cancelled it
-├── StoreUnavailable    503  the database does not answer (retryable)
-└── PrerequisiteMissing 503  a part of this machine that is needed and not there
+├── BadRequest 400
+│   ├── InvalidInput
+│   │   └── InvalidCertificate 422
+│   ├── InvalidConfig, InvalidUrl, InvalidComponent, WrongWorkflowId
+│   ├── NothingToRun 422, DependencyCycle 422, MissingVariable 422
+│   └── PayloadTooLarge 413
+├── Unauthorized 401
+├── Forbidden 403
+├── NotFound 404
+├── Conflict 409
+│   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch
+├── SourceError 502 (retryable)
+│   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
+├── BuildFailed 422
+├── InsufficientCapacity 409
+├── ProviderError 502 (retryable)
+│   ├── ProviderUnavailable 503 (retryable)
+│   └── NodeUnreachable 503, ImageUnavailable, ProviderRefused
+├── InstanceFailed 422
+│   └── InstanceExited, NotReady, WrongPort
+├── GatewayError 502
+│   └── GatewayUnavailable 503 (retryable), GatewayRefused 422
+├── AuthorityError 502
+│   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
+├── Cancelled 409
+├── StoreUnavailable 503 (retryable)
+└── PrerequisiteMissing 503
 """
 
 from typing import Any, ClassVar
 
 
 class IarnetError(Exception):
-    """`where` names the thing concerned (a file and line, a component, a key); `log` last lines of output; `observed`
-    the settings that would fit what was seen."""
+    """Base class of all IARNet errors.
+
+    Attributes:
+        where: The location of the problem, such as a file and line, a component or a configuration key.
+        hint: What the user can do about it.
+        log: The last lines of relevant output.
+        observed: Overrides that would match the observed behavior.
+    """
 
     status: ClassVar[int] = 500
     retryable: ClassVar[bool] = False
@@ -79,11 +68,11 @@ class IarnetError(Exception):
 
     @property
     def code(self) -> str:
-        """Stable, the class name: `ChangeInProgress`."""
+        """The stable error code, which is the class name, such as `ChangeInProgress`."""
         return type(self).__name__
 
     def details(self) -> dict[str, Any]:
-        """What travels with the error over every boundary, in JSON types."""
+        """Return the error as a JSON-compatible dictionary, for Temporal, HTTP and gRPC."""
         return {
             "code": self.code,
             "message": self.message,
@@ -96,208 +85,275 @@ class IarnetError(Exception):
 
 
 class BadRequest(IarnetError):
+    """The request cannot be executed as written."""
+
     status = 400
 
 
 class InvalidInput(BadRequest):
-    pass
+    """A value is malformed."""
 
 
 class InvalidCertificate(InvalidInput):
+    """A certificate is unusable or does not cover the domain."""
+
     status = 422
 
 
 class InvalidConfig(BadRequest):
-    pass
+    """A configuration key or value is invalid."""
 
 
 class InvalidUrl(BadRequest):
-    pass
+    """A repository URL is not allowed."""
 
 
 class InvalidComponent(BadRequest):
-    pass
+    """A component definition is inconsistent."""
 
 
 class NothingToRun(BadRequest):
+    """The analysis found no component in the repository."""
+
     status = 422
 
 
 class DependencyCycle(BadRequest):
+    """The dependencies between components form a cycle."""
+
     status = 422
 
 
 class MissingVariable(BadRequest):
+    """A required environment variable is not set."""
+
     status = 422
 
 
 class WrongWorkflowId(BadRequest):
-    pass
+    """A workflow was started without the ID that serves as its lock."""
 
 
 class PayloadTooLarge(BadRequest):
+    """A value exceeds the size limit of workflow payloads."""
+
     status = 413
 
 
 class Unauthorized(IarnetError):
+    """The token is missing or invalid."""
+
     status = 401
 
 
 class Forbidden(IarnetError):
+    """The request's Host or Origin header is not allowed."""
+
     status = 403
 
 
 class NotFound(IarnetError):
+    """The app, component, provider, revision, deployment or other resource does not exist."""
+
     status = 404
 
 
 class Conflict(IarnetError):
+    """The request conflicts with the current state."""
+
     status = 409
 
 
 class AlreadyExists(Conflict):
-    pass
+    """The name is already in use."""
 
 
 class ChangeInProgress(Conflict):
-    pass
+    """Another change of the app is running."""
 
 
 class PortTaken(Conflict):
-    pass
+    """The host port is already in use."""
 
 
 class SpecMismatch(Conflict):
-    pass
+    """A resource with this name exists, but has another owner or another spec."""
 
 
 class StaleEpoch(Conflict):
-    pass
+    """A newer change has superseded this one."""
 
 
 class SourceError(IarnetError):
+    """The repository could not be fetched."""
+
     status = 502
     retryable = True
 
 
 class RepositoryNotFound(SourceError):
+    """The repository does not exist."""
+
     status = 404
     retryable = False
 
 
 class RefNotFound(SourceError):
+    """The branch, tag or commit does not exist."""
+
     status = 404
     retryable = False
 
 
 class AccessDenied(SourceError):
+    """The Git server requires credentials or rejected them."""
+
     status = 403
     retryable = False
 
 
 class SourceTooLarge(SourceError):
+    """The repository exceeds the configured limits."""
+
     status = 413
     retryable = False
 
 
 class BuildFailed(IarnetError):
+    """An image build failed."""
+
     status = 422
 
 
 class InsufficientCapacity(IarnetError):
+    """No provider can run a component."""
+
     status = 409
 
 
 class ProviderError(IarnetError):
+    """A provider returned an error."""
+
     status = 502
     retryable = True
 
 
 class ProviderUnavailable(ProviderError):
-    """`answered_at`: when it last did, by this machine's monotonic clock; 0: nobody knows."""
+    """The provider is unreachable.
+
+    Attributes:
+        answered_at: Monotonic time of its last response on this machine; 0 if unknown.
+    """
 
     status = 503
     answered_at: float = 0.0
 
 
 class NodeUnreachable(ProviderError):
+    """The node that owns the provider does not respond."""
+
     status = 503
     retryable = False
 
 
 class ImageUnavailable(ProviderError):
+    """An image could not be pulled or transferred."""
+
     retryable = False
 
 
 class ProviderRefused(ProviderError):
+    """The provider rejected the request; a retry would fail as well."""
+
     retryable = False
 
 
 class InstanceFailed(IarnetError):
+    """An instance exited or never became ready."""
+
     status = 422
 
 
 class InstanceExited(InstanceFailed):
-    pass
+    """An instance exited unexpectedly."""
 
 
 class NotReady(InstanceFailed):
-    pass
+    """An instance did not pass its health check in time."""
 
 
 class WrongPort(InstanceFailed):
-    pass
+    """An instance listens on another port or address than the configured one."""
 
 
 class GatewayError(IarnetError):
+    """The gateway that routes traffic to instances failed."""
+
     status = 502
 
 
 class GatewayUnavailable(GatewayError):
+    """The gateway does not respond."""
+
     status = 503
     retryable = True
 
 
 class GatewayRefused(GatewayError):
+    """The gateway rejected a configuration and keeps the last accepted one."""
+
     status = 422
 
 
 class AuthorityError(IarnetError):
-    """Not retryable within the minute: each question counts, and what is wrong rarely ends by itself."""
+    """The certificate authority issued no certificate.
+
+    Not retried immediately: attempts count against the CA's rate limit, and the cause rarely goes away by itself.
+    """
 
     status = 502
 
 
 class AuthorityUnavailable(AuthorityError):
+    """The certificate authority does not respond."""
+
     status = 503
 
 
 class AuthorityRefused(AuthorityError):
+    """The certificate authority rejected the request or could not validate the domain."""
+
     status = 422
 
 
 class RateLimited(AuthorityError):
-    """`retry_after_s`: how long it wants to be left alone."""
+    """The certificate authority's rate limit was exceeded. Retry after `retry_after_s` seconds."""
 
     status = 429
     retry_after_s: float = 3600.0
 
 
 class Cancelled(IarnetError):
+    """The operation was cancelled."""
+
     status = 409
 
 
 class StoreUnavailable(IarnetError):
+    """The database does not respond."""
+
     status = 503
     retryable = True
 
 
 class PrerequisiteMissing(IarnetError):
+    """A required program, file or service is not available."""
+
     status = 503
 
 
-def error_from(details: dict[str, Any]) -> IarnetError:
-    """The error that `details()` described; an unknown code gives the base class."""
+def error_from_details(details: dict[str, Any]) -> IarnetError:
+    """Rebuild an error from the result of `details()`. An unknown code yields the base class."""
     kinds = {"IarnetError": IarnetError} | {k.__name__: k for k in _descendants(IarnetError)}
     kind = kinds.get(str(details.get("code")), IarnetError)
     return kind(

@@ -1,4 +1,4 @@
-"""The sections of the settings, and the forms that values may have."""
+"""Configuration sections and the validators of their values."""
 
 import ipaddress
 import re
@@ -11,10 +11,12 @@ from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, SizeBytes
 from iarnet.models.resources import GIB, MIB, Resources
 
-ADDRESS_FORM = "must look like :8083, 127.0.0.1:8083 or [::1]:8083"
+_ADDRESS_FORMAT_ERROR = "must look like :8083, 127.0.0.1:8083 or [::1]:8083"
 
 
-class Address(NamedTuple):
+class SocketAddress(NamedTuple):
+    """A host and a port. `str()` formats it as `host:port`, with brackets for IPv6."""
+
     host: str
     port: int
 
@@ -22,74 +24,79 @@ class Address(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
-def parse_address(text: str) -> Address:
-    """`host` is empty when none is given. Raises ValueError."""
+def parse_address(text: str) -> SocketAddress:
+    """Parse `host:port`, `[ipv6]:port` or `:port`. The host is empty in the last form.
+
+    Raises:
+        ValueError: The address is malformed.
+    """
     match = re.fullmatch(r"(?:\[([0-9a-fA-F:.%]+)\]|([A-Za-z0-9._-]*)):(\d{1,5})", text, re.ASCII)
     if not match or int(match[3]) > 65535:
-        raise ValueError(ADDRESS_FORM)
-    return Address(match[1] or match[2] or "", int(match[3]))
+        raise ValueError(_ADDRESS_FORMAT_ERROR)
+    return SocketAddress(match[1] or match[2] or "", int(match[3]))
 
 
-def _address(text: str) -> str:
+def _validate_address(text: str) -> str:
     parse_address(text)
     return text
 
 
-def _optional_address(text: str) -> str:
-    return _address(text) if text else text
+def _validate_optional_address(text: str) -> str:
+    return _validate_address(text) if text else text
 
 
-def _peer(text: str) -> str:
+def _validate_peer(text: str) -> str:
     if not parse_address(text).host:
-        raise ValueError("must name a host, like peer2.example.com:50051")
+        raise ValueError("must include a host, such as peer2.example.com:50051")
     return text
 
 
-def _address_or_none(text: str) -> str:
-    return text if text == "none" else _address(text)
+def _validate_address_or_none(text: str) -> str:
+    return text if text == "none" else _validate_address(text)
 
 
-def _optional_peer(text: str) -> str:
-    return _peer(text) if text else text
+def _validate_optional_peer(text: str) -> str:
+    return _validate_peer(text) if text else text
 
 
 def is_loopback(host: str) -> bool:
+    """Return whether a host is `localhost` or a loopback IP address."""
     try:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return host == "localhost"
 
 
-def _pool(text: str) -> str:
+def _validate_network_pool(text: str) -> str:
     try:
         network = ipaddress.IPv4Network(text)
     except ValueError as error:
         raise ValueError("must be an IPv4 network such as 10.210.0.0/16") from error
     if network.prefixlen > 24:
-        raise ValueError("must have room for networks of applications: a /24 or larger")
+        raise ValueError("must be a /24 or larger to hold application subnets")
     return text
 
 
-def _port_range(text: str) -> str:
+def _validate_port_range(text: str) -> str:
     match = re.fullmatch(r"(\d{1,5})-(\d{1,5})", text, re.ASCII)
     if not match or not 1 <= int(match[1]) <= int(match[2]) <= 65535:
         raise ValueError("must be a range such as 20000-29999")
     return text
 
 
-def _https(text: str) -> str:
+def _validate_https_url(text: str) -> str:
     if not text.startswith("https://"):
-        raise ValueError("must be an address that begins with https://")
+        raise ValueError("must be a URL that starts with https://")
     return text
 
 
-def _collector(text: str) -> str:
+def _validate_collector_url(text: str) -> str:
     if text and not text.startswith(("http://", "https://")):
-        raise ValueError("must be an address that begins with http:// or https://")
+        raise ValueError("must be a URL that starts with http:// or https://")
     return text
 
 
-def _ip(text: str) -> str:
+def _validate_ip(text: str) -> str:
     try:
         ipaddress.ip_address(text)
     except ValueError as error:
@@ -97,236 +104,290 @@ def _ip(text: str) -> str:
     return text
 
 
-def _database(text: str) -> str:
+def _validate_database_url(text: str) -> str:
     if not re.match(r"(sqlite(\+aiosqlite)?|postgres(ql)?(\+asyncpg)?)://", text):
-        raise ValueError("must begin with sqlite:// or postgresql://")
+        raise ValueError("must start with sqlite:// or postgresql://")
     return text
 
 
-def _expanded(path: Path) -> Path:
+def _expand_user(path: Path) -> Path:
     return path.expanduser()
 
 
-ListenAddress = Annotated[str, AfterValidator(_address)]
-ListenAddressOrNone = Annotated[str, AfterValidator(_address_or_none)]
-PeerAddress = Annotated[str, AfterValidator(_peer)]
-DatabaseUrl = Annotated[str, AfterValidator(_database)]
-FilePath = Annotated[Path, AfterValidator(_expanded)]
+ListenAddress = Annotated[str, AfterValidator(_validate_address)]
+ListenAddressOrNone = Annotated[str, AfterValidator(_validate_address_or_none)]
+PeerAddress = Annotated[str, AfterValidator(_validate_peer)]
+DatabaseUrl = Annotated[str, AfterValidator(_validate_database_url)]
+FilePath = Annotated[Path, AfterValidator(_expand_user)]
 PortNumber = Annotated[int, Field(ge=0, le=65535)]
 
 
 class ResourceLimits(Value):
-    """The most of this machine that applications may have together; unset means all of it."""
+    """Limits on the resources of this machine that all applications may use. Unset means unlimited."""
 
-    cpu_millis: Millis | None = Field(default=None, alias="cpu", description="cores, such as `8` or `500m`")
-    memory_bytes: SizeBytes | None = Field(default=None, alias="memory", description="such as `16Gi`")
-    gpu_millis: Millis | None = Field(default=None, alias="gpu", description="devices, such as `4`")
-    storage_bytes: SizeBytes | None = Field(default=None, alias="storage", description="such as `200Gi`")
+    cpu_millis: Millis | None = Field(
+        default=None, alias="cpu", description="maximum CPU cores, such as `8` or `500m`"
+    )
+    memory_bytes: SizeBytes | None = Field(default=None, alias="memory", description="maximum memory, such as `16Gi`")
+    gpu_millis: Millis | None = Field(default=None, alias="gpu", description="maximum GPU devices, such as `4`")
+    storage_bytes: SizeBytes | None = Field(
+        default=None, alias="storage", description="maximum disk space, such as `200Gi`"
+    )
 
     def cap(self, total: Resources) -> Resources:
-        """The smaller of what is there and what is allowed, each for itself."""
+        """Return `total` with each resource capped at its limit."""
         limits = {k: getattr(self, k) for k in Resources.model_fields}
         return Resources(**{k: v if limits[k] is None else min(v, limits[k]) for k, v in total.model_dump().items()})
 
 
 class SystemReserve(Value):
-    """What is kept back for the machine itself and for this node."""
+    """Resources reserved for the operating system and the node."""
 
-    cpu_millis: Millis = Field(default=250, alias="cpu", description="cores")
-    memory_bytes: SizeBytes = Field(default=512 * MIB, alias="memory", description="memory")
-    storage_bytes: SizeBytes = Field(default=2 * GIB, alias="storage", description="room on the disk")
+    cpu_millis: Millis = Field(default=250, alias="cpu", description="reserved CPU cores")
+    memory_bytes: SizeBytes = Field(default=512 * MIB, alias="memory", description="reserved memory")
+    storage_bytes: SizeBytes = Field(default=2 * GIB, alias="storage", description="reserved disk space")
 
-    def resources(self) -> Resources:
+    def to_resources(self) -> Resources:
+        """Return the reserve as `Resources`."""
         return Resources(**dict(self))
 
 
-class Rotation(Value):
+class LogRotationSettings(Value):
+    """Rotation of the node's log file."""
+
     max_size_bytes: SizeBytes = Field(
         default=100_000_000, alias="maxSize", gt=0, description="size at which a log file is rotated"
     )
-    max_age_days: int = Field(default=30, alias="maxAge", ge=0, description="days that they stay; 0: no limit")
-    max_backups: int = Field(default=10, alias="maxBackups", ge=0, description="most of them; 0: no limit")
-    compress: bool = Field(default=True, description="gzip rotated files")
+    max_age_days: int = Field(
+        default=30, alias="maxAge", ge=0, description="days to keep rotated files; 0 means no limit"
+    )
+    max_backups: int = Field(
+        default=10, alias="maxBackups", ge=0, description="maximum number of rotated files; 0 means no limit"
+    )
+    compress: bool = Field(default=True, description="compress rotated files with gzip")
 
 
-class Logging(Value):
-    level: Literal["debug", "info", "warning", "error"] = Field(default="info", description="least that is logged")
-    format: Literal["json", "text"] = Field(default="json", description="`json` or, for people, `text`")
+class LoggingSettings(Value):
+    """Level, format and destination of the node's log."""
+
+    level: Literal["debug", "info", "warning", "error"] = Field(
+        default="info", description="minimum log level: `debug`, `info`, `warning` or `error`"
+    )
+    format: Literal["json", "text"] = Field(default="json", description="`json`, or `text` for human-readable output")
     output: str = Field(default="stdout", min_length=1, description="`stdout`, `stderr` or the path of a file")
-    rotation: Rotation = Rotation()
+    rotation: LogRotationSettings = LogRotationSettings()
 
 
-class Tls(Value):
+class TlsSettings(Value):
+    """TLS for the HTTP API."""
+
     enabled: bool = Field(default=False, description="serve the API over TLS")
-    cert_file: FilePath | None = Field(default=None, description="certificate chain, PEM")
-    key_file: FilePath | None = Field(default=None, description="private key, PEM")
+    cert_file: FilePath | None = Field(default=None, description="certificate chain (PEM)")
+    key_file: FilePath | None = Field(default=None, description="private key (PEM)")
 
     @model_validator(mode="after")
-    def _complete(self) -> Self:
+    def _require_files(self) -> Self:
         if self.enabled and not (self.cert_file and self.key_file):
-            raise ValueError("needs cert_file and key_file when enabled")
+            raise ValueError("requires cert_file and key_file when enabled")
         return self
 
 
-class TemporalTls(Value):
+class TemporalTlsSettings(Value):
+    """TLS for the connection to Temporal."""
+
     enabled: bool = Field(default=False, description="connect with TLS")
-    server_name: str = Field(default="", description="name to expect in the certificate, when not the address")
-    ca_file: FilePath | None = Field(default=None, description="authority to trust, PEM; the system's when unset")
-    cert_file: FilePath | None = Field(default=None, description="client certificate, PEM")
-    key_file: FilePath | None = Field(default=None, description="client key, PEM")
-
-
-class Temporal(Value):
-    address: Annotated[str, AfterValidator(_optional_address)] = Field(
-        default="", description="an existing Temporal, `host:7233`; empty starts one of our own"
+    server_name: str = Field(
+        default="", description="host name to verify in the server certificate, if it differs from the address"
     )
-    namespace: str = Field(default="iarnet", pattern=r"^[A-Za-z0-9._-]{1,200}$", description="namespace")
-    tls: TemporalTls = TemporalTls()
-    api_key_file: FilePath | None = Field(default=None, description="file that holds an API key")
+    ca_file: FilePath | None = Field(
+        default=None, description="CA certificates to trust (PEM); defaults to the system's"
+    )
+    cert_file: FilePath | None = Field(default=None, description="client certificate (PEM)")
+    key_file: FilePath | None = Field(default=None, description="client private key (PEM)")
+
+
+class TemporalSettings(Value):
+    """The connection to Temporal, and options of the embedded server."""
+
+    address: Annotated[str, AfterValidator(_validate_optional_address)] = Field(
+        default="",
+        description="address of an external Temporal server (`host:7233`); empty starts an embedded server",
+    )
+    namespace: str = Field(default="iarnet", pattern=r"^[A-Za-z0-9._-]{1,200}$", description="Temporal namespace")
+    tls: TemporalTlsSettings = TemporalTlsSettings()
+    api_key_file: FilePath | None = Field(default=None, description="file that contains an API key")
     build_id: str = Field(
         default="",
         pattern=r"^(\d+(\.\d+){0,3})?$",
-        description="version of the workers, such as `2`: runs end on the one they began on; empty: on any",
+        description="worker version, such as `2`, to which new runs are pinned; empty disables versioning",
     )
-    binary: str = Field(default="", description="path of the `temporal` program for our own; empty finds it")
-    port: PortNumber = Field(default=7233, description="port of our own Temporal, on loopback; 0 takes a free one")
-    ui_port: PortNumber = Field(default=8233, description="port of its web UI, on loopback; 0 takes a free one")
+    binary: str = Field(default="", description="path of the embedded server's `temporal` binary; empty detects it")
+    port: PortNumber = Field(default=7233, description="loopback port of the embedded server; 0 picks a free port")
+    ui_port: PortNumber = Field(default=8233, description="loopback port of the embedded web UI; 0 picks a free port")
     strict: bool = Field(
-        default=False, description="our own syncs each transaction to disk: slower, survives a power cut"
+        default=False, description="sync each embedded server transaction to disk; slower, but survives power loss"
     )
 
     @model_validator(mode="after")
-    def _key_is_sealed(self) -> Self:
+    def _require_tls_for_key(self) -> Self:
         if self.api_key_file and not self.tls.enabled:
-            raise ValueError("needs tls.enabled for api_key_file: a key must not travel in clear")
+            raise ValueError("requires tls.enabled with api_key_file, so that the key is not sent in plaintext")
         return self
 
 
 class DockerSettings(Value):
+    """The local Docker engine, application networks and published ports."""
+
     host: str = Field(
-        default="", description="engine, such as `unix:///var/run/docker.sock`; empty finds it, `none` uses none"
+        default="",
+        description="engine URL, such as `unix:///var/run/docker.sock`; empty detects it, `none` disables it",
     )
-    network_pool: Annotated[str, AfterValidator(_pool)] = Field(
-        default="10.210.0.0/16", description="addresses from which each application gets its own network"
+    network_pool: Annotated[str, AfterValidator(_validate_network_pool)] = Field(
+        default="10.210.0.0/16", description="IPv4 range from which each application's subnet is allocated"
     )
-    publish_address: Annotated[str, AfterValidator(_ip)] = Field(
-        default="0.0.0.0", description="address of this machine on which published ports listen"
+    publish_address: Annotated[str, AfterValidator(_validate_ip)] = Field(
+        default="0.0.0.0", description="host address that published ports bind to"
     )
-    publish_ports: Annotated[str, AfterValidator(_port_range)] = Field(
-        default="20000-29999", description="ports that are handed out to what is published"
+    publish_ports: Annotated[str, AfterValidator(_validate_port_range)] = Field(
+        default="20000-29999", description="range from which host ports are allocated"
     )
 
     @property
     def port_range(self) -> range:
+        """The host ports in `publish_ports`."""
         first, last = map(int, self.publish_ports.split("-"))
         return range(first, last + 1)
 
 
 class AcmeSettings(Value):
-    """Where certificates come from that browsers trust by themselves."""
+    """The ACME server that issues publicly trusted certificates."""
 
-    directory: Annotated[str, AfterValidator(_https)] = Field(
+    directory: Annotated[str, AfterValidator(_validate_https_url)] = Field(
         default="https://acme-v02.api.letsencrypt.org/directory",
-        description="ACME server (RFC 8555) for domains with the certificate `acme`: the address of its directory",
+        description="directory URL of the ACME server (RFC 8555) that issues `acme` certificates",
     )
-    email: str = Field(default="", description="where that server may write to about certificates")
-    agree: bool = Field(default=False, description="you agree to that server's terms of service")
+    email: str = Field(default="", description="contact address of the ACME account")
+    agree: bool = Field(default=False, description="accept the ACME server's terms of service")
     ca_bundle: FilePath | None = Field(
-        default=None, description="authorities to trust for that server itself, PEM; empty: those of the system"
+        default=None, description="CA certificates to trust for the ACME server (PEM); defaults to the system's"
     )
 
 
 class GatewaySettings(Value):
+    """The Envoy gateway and its certificates."""
+
     enabled: bool = Field(
-        default=True, description="lead traffic through Envoy, where the engine's networks can be reached from here"
+        default=True, description="route traffic through Envoy if the engine's networks are reachable from this host"
     )
     remote: bool = Field(
-        default=True, description="also on engines elsewhere, where Envoy runs in a container in that host's network"
+        default=True, description="also run Envoy on remote engines, in a container with host networking"
     )
     image: str = Field(
-        default="", description="image for that, with `envoy` and Perl; empty: Debian and the program of this machine"
+        default="", description="remote gateway image with `envoy` and Perl; empty uses Debian and the local binary"
     )
-    binary: str = Field(default="", description="path of `envoy`, 1.38 or newer; empty: the one that comes along")
-    threads: int = Field(default=0, ge=0, le=256, description="Envoy's worker threads; 0: one per core")
-    http_port: int = Field(default=80, ge=1, le=65535, description="port for names, opened with the first domain")
-    https_port: int = Field(default=443, ge=1, le=65535, description="port for names that have a certificate")
+    binary: str = Field(
+        default="", description="path of `envoy`, version 1.38 or newer; empty uses the bundled binary"
+    )
+    threads: int = Field(default=0, ge=0, le=256, description="number of Envoy worker threads; 0 means one per core")
+    http_port: int = Field(
+        default=80, ge=1, le=65535, description="HTTP port for domains, opened when the first domain is added"
+    )
+    https_port: int = Field(default=443, ge=1, le=65535, description="HTTPS port for domains that have a certificate")
     access_log: float = Field(
         default=0.01,
         ge=0,
         le=1,
-        description="share of the requests that is logged, 0 to 1; what fails is logged in any case",
+        description="fraction of requests to log, from 0 to 1; failed requests are always logged",
     )
     internal_ca_names: tuple[str, ...] = Field(
         default=("localhost", "home.arpa", "internal", "test"),
         min_length=1,
-        description="names for which the node's own authority may sign, each with all below it",
+        description="domains, including their subdomains, for which the internal CA may issue certificates",
     )
     acme: AcmeSettings = AcmeSettings()
 
 
-class Telemetry(Value):
-    endpoint: Annotated[str, AfterValidator(_collector)] = Field(
-        default="", description="where traces of changes go, OTLP over HTTP, such as `http://localhost:4318`"
+class TelemetrySettings(Value):
+    """Trace export."""
+
+    endpoint: Annotated[str, AfterValidator(_validate_collector_url)] = Field(
+        default="", description="OTLP/HTTP endpoint for deployment traces, such as `http://localhost:4318`"
     )
 
 
-class AnalyserTls(Value):
-    enabled: bool = Field(default=False, description="ask it over TLS")
-    ca_file: FilePath | None = Field(default=None, description="authority to trust for it, PEM; gRPC's when unset")
+class AnalyzerTlsSettings(Value):
+    """TLS for the connection to an external analyzer."""
+
+    enabled: bool = Field(default=False, description="connect to the analyzer with TLS")
+    ca_file: FilePath | None = Field(default=None, description="CA certificates to trust (PEM); defaults to gRPC's")
 
 
 class AnalysisSettings(Value):
-    """Another analyser than the built-in one."""
+    """An external analyzer to use instead of the built-in one."""
 
-    address: Annotated[str, AfterValidator(_optional_peer)] = Field(
-        default="", description="a `CodeAnalysisService` to ask, `host:port`; empty: the built-in analysis"
+    address: Annotated[str, AfterValidator(_validate_optional_peer)] = Field(
+        default="", description="external `CodeAnalysisService` (`host:port`); empty uses the built-in analyzer"
     )
     timeout_s: float = Field(
-        default=30.0, gt=0, le=90, description="seconds that it may take; then the built-in one is asked"
+        default=30.0, gt=0, le=90, description="seconds to wait before falling back to the built-in analyzer"
     )
-    token_file: FilePath | None = Field(default=None, description="file that holds the token that it wants")
-    tls: AnalyserTls = AnalyserTls()
+    token_file: FilePath | None = Field(default=None, description="file that contains the analyzer's token")
+    tls: AnalyzerTlsSettings = AnalyzerTlsSettings()
 
     @model_validator(mode="after")
-    def _token_is_sealed(self) -> Self:
+    def _require_tls_for_token(self) -> Self:
         if self.token_file and not self.tls.enabled and not is_loopback(parse_address(self.address or ":0").host):
-            raise ValueError("needs tls.enabled for token_file: a token must not travel in clear")
+            raise ValueError("requires tls.enabled with token_file, so that the token is not sent in plaintext")
         return self
 
 
-class GrpcTls(Tls):
-    enabled: bool = Field(default=False, description="serve gRPC over TLS with these; else as `tls` says")
+class GrpcTlsSettings(TlsSettings):
+    """TLS for the gRPC server, if it differs from that of the HTTP API."""
+
+    enabled: bool = Field(
+        default=False, description="use a separate certificate for gRPC; otherwise the `tls` section applies"
+    )
 
 
-class Grpc(Value):
-    tls: GrpcTls = GrpcTls()
+class GrpcSettings(Value):
+    """The gRPC server."""
+
+    tls: GrpcTlsSettings = GrpcTlsSettings()
 
 
-class Builds(Value):
+class BuildSettings(Value):
+    """Options for all image builds."""
+
     network: str = Field(
-        default="", description="network of build steps: a name, `host`, `none`; empty: the engine's"
+        default="", description="network for build steps: a name, `host` or `none`; empty uses the engine's default"
     )
     args: dict[str, str] = Field(default={}, description="build arguments for every build")
-    base_images: dict[str, str] = Field(default={}, description="base image -> the one to use instead")
-    ca_bundle: FilePath | None = Field(default=None, description="authorities that build steps trust, PEM")
-    proxy: str = Field(default="", description="proxy for build steps, a URL")
-    # A little less than what runs it may take (`activities.options`): that would begin anew instead of failing.
+    base_images: dict[str, str] = Field(default={}, description="mapping from a base image to its replacement")
+    ca_bundle: FilePath | None = Field(default=None, description="CA certificates that build steps trust (PEM)")
+    proxy: str = Field(default="", description="proxy URL for build steps")
+    # Slightly below the activity timeout (`activities.options`), which would retry the build instead of failing it.
     timeout_s: float = Field(
-        default=1800.0, gt=0, le=3500, description="seconds that one build may take, at most 3500"
+        default=1800.0, gt=0, le=3500, description="timeout of one build in seconds, at most 3500"
     )
 
 
-class Git(Value):
-    allow_file: bool = Field(default=False, description="allow repositories on this machine's disk (`file://`)")
-    allow_http: bool = Field(default=False, description="allow unencrypted `http://` addresses")
+class GitSettings(Value):
+    """Restrictions and options for fetching repositories."""
+
+    allow_file: bool = Field(default=False, description="allow local repositories (`file://`)")
+    allow_http: bool = Field(default=False, description="allow unencrypted `http://` URLs")
     allow_private_hosts: bool = Field(default=False, description="allow hosts in private and loopback networks")
-    max_bytes: SizeBytes = Field(default=GIB, gt=0, description="largest repository")
-    max_files: int = Field(default=200_000, gt=0, description="most files in one snapshot")
-    timeout_s: float = Field(default=300.0, gt=0, le=590, description="seconds that one fetch may take, at most 590")
-    ca_bundle: FilePath | None = Field(default=None, description="authorities to trust for https, PEM")
-    proxy: str = Field(default="", description="proxy for https, a URL")
-    binary: str = Field(default="git", min_length=1, description="the `git` program, a name or a path")
+    max_bytes: SizeBytes = Field(default=GIB, gt=0, description="maximum repository size")
+    max_files: int = Field(default=200_000, gt=0, description="maximum number of files in a commit")
+    timeout_s: float = Field(default=300.0, gt=0, le=590, description="timeout of one fetch in seconds, at most 590")
+    ca_bundle: FilePath | None = Field(default=None, description="CA certificates to trust for HTTPS (PEM)")
+    proxy: str = Field(default="", description="proxy URL for HTTPS")
+    binary: str = Field(default="git", min_length=1, description="name or path of the `git` binary")
 
 
-class Secrets(Value):
-    key_file: FilePath = Field(description="key that seals stored secrets, made at the first start with mode 0600")
+class SecretsSettings(Value):
+    """Encryption of stored secrets."""
+
+    key_file: FilePath = Field(
+        description="encryption key of stored secrets, generated on first start with mode 0600"
+    )

@@ -1,7 +1,7 @@
-"""Settings of a node: what they are, and where each value came from.
+"""The node's configuration, and the origin of each value.
 
-Defaults, then `config.yaml`, then `IARNET_*` variables, then flags. Read once, at the entry point, and passed
-down; nothing else reads the environment. `docs/configuration.md` lists every key.
+In increasing precedence: defaults, `config.yaml`, `IARNET_*` environment variables, flags. The configuration is read
+once at the entry point and passed down; nothing else reads the environment. `docs/configuration.md` lists every key.
 """
 
 import json
@@ -17,36 +17,36 @@ from pydantic import BaseModel, Field, ValidationError
 from pydantic.fields import FieldInfo
 
 from iarnet.config.sections import (
-    Address,
     AnalysisSettings,
-    Builds,
+    BuildSettings,
     DatabaseUrl,
     DockerSettings,
     FilePath,
     GatewaySettings,
-    Git,
-    Grpc,
+    GitSettings,
+    GrpcSettings,
     ListenAddress,
     ListenAddressOrNone,
-    Logging,
+    LoggingSettings,
     PeerAddress,
     ResourceLimits,
-    Secrets,
+    SecretsSettings,
+    SocketAddress,
     SystemReserve,
-    Telemetry,
-    Temporal,
-    Tls,
+    TelemetrySettings,
+    TemporalSettings,
+    TlsSettings,
     parse_address,
 )
 from iarnet.config.sources import (
-    Collection,
-    Given,
-    Layer,
-    Origin,
-    environment_layer,
-    file_layer,
-    flag_layer,
-    masked,
+    CollectionKind,
+    ConfigLayer,
+    ConfigOrigin,
+    ConfigValue,
+    mask_secrets,
+    read_environment_layer,
+    read_file_layer,
+    read_flag_layer,
 )
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
@@ -54,31 +54,36 @@ from iarnet.models.quantity import Millis, format_millis, format_size
 
 
 class Settings(Value):
-    """Everything but `data_dir` has a default, so that `Settings(data_dir=...)` is a whole node."""
+    """The configuration of a node. Only `data_dir` is required."""
 
-    data_dir: FilePath = Field(description="where the node keeps what it knows")
+    data_dir: FilePath = Field(description="directory that holds the node's state")
     node_name: str = Field(
-        default_factory=lambda: node_name(socket.gethostname()),
+        default_factory=lambda: derive_node_name(socket.gethostname()),
         pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
-        description="name of this node, unique in its network; the host's name when unset",
+        description="name of this node, unique among all nodes; defaults to the host name",
     )
     mode: Literal["", "standalone", "k8s"] = Field(
-        default="", description="`standalone` (Docker), `k8s` (in a cluster) or empty: find out"
+        default="", description="`standalone` (Docker) or `k8s` (in a cluster); empty detects it"
     )
     listen_addr: ListenAddress = Field(
-        default=":8083", description="address of the API; without a host see *Who can reach it*"
+        default=":8083", description="listen address of the HTTP API; see *Network access* if it has no host"
     )
     peer_listen_addr: ListenAddressOrNone = Field(
-        default=":50051", description="address of gRPC: `CodeAnalysisService`; `none`: nowhere"
+        default=":50051", description="listen address of the gRPC `CodeAnalysisService`; `none` disables it"
     )
-    respawn: bool = Field(default=True, description="a node that is killed starts again by itself (Linux)")
+    respawn: bool = Field(default=True, description="restart the node automatically if it is killed (Linux only)")
     insecure_listen: bool = Field(
-        default=False, description="an address without a host means all interfaces, even without TLS"
+        default=False, description="bind addresses without a host to all interfaces, even without TLS"
     )
-    allowed_hosts: tuple[str, ...] = Field(default=(), description="further names under which the API may be called")
-    initial_peers: tuple[PeerAddress, ...] = Field(default=(), description="peers to try first, `host:port`")
+    allowed_hosts: tuple[str, ...] = Field(
+        default=(), description="additional host names that the API accepts in the `Host` header"
+    )
+    initial_peers: tuple[PeerAddress, ...] = Field(
+        default=(), description="peers to contact first (`host:port`); currently unused"
+    )
     workspace_dir: FilePath = Field(
-        default_factory=lambda data: data["data_dir"] / "workspaces", description="where Git repositories are kept"
+        default_factory=lambda data: data["data_dir"] / "workspaces",
+        description="directory that holds fetched Git repositories",
     )
     database_url: DatabaseUrl = Field(
         default_factory=lambda data: f"sqlite:///{data['data_dir'] / 'iarnet.db'}",
@@ -86,103 +91,108 @@ class Settings(Value):
     )
     token_file: FilePath = Field(
         default_factory=lambda data: data["data_dir"] / "token",
-        description="token of the API, made at the first start with mode 0600; several APIs share one",
+        description="API token, generated on first start with mode 0600; API processes must share it",
     )
     resource_limits: ResourceLimits = ResourceLimits()
     system_reserve: SystemReserve = SystemReserve()
-    logging: Logging = Logging()
-    tls: Tls = Tls()
-    grpc: Grpc = Grpc()
-    temporal: Temporal = Temporal()
+    logging: LoggingSettings = LoggingSettings()
+    tls: TlsSettings = TlsSettings()
+    grpc: GrpcSettings = GrpcSettings()
+    temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
     gateway: GatewaySettings = GatewaySettings()
     analysis: AnalysisSettings = AnalysisSettings()
-    builds: Builds = Builds()
-    git: Git = Git()
-    telemetry: Telemetry = Telemetry()
-    secrets: Secrets = Field(default_factory=lambda data: Secrets(key_file=data["data_dir"] / "secrets.key"))
+    builds: BuildSettings = BuildSettings()
+    git: GitSettings = GitSettings()
+    telemetry: TelemetrySettings = TelemetrySettings()
+    secrets: SecretsSettings = Field(
+        default_factory=lambda data: SecretsSettings(key_file=data["data_dir"] / "secrets.key")
+    )
 
     @property
-    def api_address(self) -> Address:
-        """Where the API listens. An address without a host is loopback unless TLS or `insecure_listen` is on."""
-        return self._reachable(self.listen_addr, sealed=self.tls.enabled)
+    def api_address(self) -> SocketAddress:
+        """The API's listen address. Without a host, it is loopback unless TLS or `insecure_listen` is enabled."""
+        return self._resolve_listen_address(self.listen_addr, tls_enabled=self.tls.enabled)
 
     @property
-    def peer_address(self) -> Address | None:
-        """Where gRPC is answered, by the same rule; None: nowhere."""
+    def peer_address(self) -> SocketAddress | None:
+        """The gRPC listen address, resolved like `api_address`; None if gRPC is disabled."""
         if self.peer_listen_addr == "none":
             return None
-        return self._reachable(self.peer_listen_addr, sealed=self.grpc_tls.enabled)
+        return self._resolve_listen_address(self.peer_listen_addr, tls_enabled=self.grpc_tls.enabled)
 
     @property
-    def grpc_tls(self) -> Tls:
-        """That of the API, unless gRPC has its own."""
+    def grpc_tls(self) -> TlsSettings:
+        """The TLS settings of gRPC: its own if enabled, otherwise the API's."""
         return self.grpc.tls if self.grpc.tls.enabled else self.tls
 
     @property
     def shares_store(self) -> bool:
-        """Whether other nodes may be at work on the same database."""
+        """Whether other nodes may use the same database."""
         return not self.database_url.startswith("sqlite")
 
     @property
     def address_file(self) -> Path:
-        """Holds the base URL of the running node's API."""
+        """The file in which a running node stores the base URL of its API."""
         return self.data_dir / "address"
 
     @property
     def grpc_address_file(self) -> Path:
-        """Holds `host:port` where the running node answers gRPC."""
+        """The file in which a running node stores its gRPC `host:port`."""
         return self.data_dir / "grpc_address"
 
-    def _reachable(self, text: str, *, sealed: bool) -> Address:
+    def _resolve_listen_address(self, text: str, *, tls_enabled: bool) -> SocketAddress:
         address = parse_address(text)
         if address.host:
             return address
-        return Address("0.0.0.0" if sealed or self.insecure_listen else "127.0.0.1", address.port)
+        return SocketAddress("0.0.0.0" if tls_enabled or self.insecure_listen else "127.0.0.1", address.port)
 
 
 @dataclass(frozen=True)
-class Loaded:
-    """`origins` has an entry for every key of `keys()`."""
+class LoadedSettings:
+    """Settings together with the origin of every configuration key."""
 
     settings: Settings
-    origins: dict[str, Origin]
+    origins: dict[str, ConfigOrigin]
 
 
 def load_settings(
     config_file: Path | None, environ: Mapping[str, str], flags: Mapping[str, Any], *, cwd: Path | None = None
-) -> Loaded:
-    """Flags win over the environment, that over the file, that over defaults.
+) -> LoadedSettings:
+    """Merge and validate the defaults, the configuration file, environment variables and flags.
 
-    Without `config_file`: `config.yaml` in `cwd`, else in the data directory, else none. Raises `InvalidConfig`.
+    Without `config_file`, use `config.yaml` in `cwd` or else in the data directory, if either exists.
+
+    Raises:
+        InvalidConfig: A key is unknown, a value is invalid, or the file cannot be read.
     """
-    known = {name: _collection(f) for name, f in keys().items()}
-    above = environment_layer(environ, known) | flag_layer(flags, known)
-    home = above["data_dir"].value if "data_dir" in above else _default_data_dir(environ)
-    file = config_file or _find(cwd or Path(), Path(str(home)).expanduser())
-    layer = _conventions(environ) | {"data_dir": Given(str(home), Origin())}
-    layer |= (file_layer(file, known) if file else {}) | above
-    settings = _validated({key: _written_out(key, given) for key, given in layer.items()})
-    return Loaded(settings, {key: layer[key].origin if key in layer else Origin() for key in known})
+    known = {name: _collection_kind(f) for name, f in list_config_keys().items()}
+    overrides = read_environment_layer(environ, known) | read_flag_layer(flags, known)
+    data_dir = overrides["data_dir"].value if "data_dir" in overrides else _default_data_dir(environ)
+    file = config_file or _find_config_file(cwd or Path(), Path(str(data_dir)).expanduser())
+    layer = _read_standard_variables(environ) | {"data_dir": ConfigValue(str(data_dir), ConfigOrigin())}
+    layer |= (read_file_layer(file, known) if file else {}) | overrides
+    settings = _validate({key: _normalize(key, entry) for key, entry in layer.items()})
+    return LoadedSettings(settings, {key: layer[key].origin if key in layer else ConfigOrigin() for key in known})
 
 
-def keys() -> dict[str, FieldInfo]:
-    """Every setting by its dotted name, in the order in which they are documented."""
-    return dict(_keys(Settings, ""))
+def list_config_keys() -> dict[str, FieldInfo]:
+    """Return every configuration field by its dotted key, in documentation order."""
+    return dict(_walk_keys(Settings, ""))
 
 
-def value_of(settings: Settings, key: str) -> Any:
-    """The value of a dotted key, in the form in which it could be written into the file."""
+def get_config_value(settings: Settings, key: str) -> Any:
+    """Return the value of a dotted key, formatted as in a configuration file."""
     value: Any = settings
     for part in key.split("."):
         fields = type(value).model_fields
         name = next(n for n, f in fields.items() if part in (n, f.alias))
         unit, value = name, getattr(value, name)
-    return written(unit, value)
+    return format_config_value(unit, value)
 
 
-def written(field: str, value: Any) -> Any:
-    """`field` is the name in the code: its ending says the unit."""
+def format_config_value(field: str, value: Any) -> Any:
+    """Format a value as in a configuration file. The suffix of the Python name `field` gives the unit."""
     if value is None or isinstance(value, bool):
         return value
     if field.endswith("_bytes"):
@@ -194,8 +204,8 @@ def written(field: str, value: Any) -> Any:
     return list(value) if isinstance(value, tuple) else value
 
 
-def node_name(host: str) -> str:
-    """A name for a node from the name of its host: short, lower case, digits and dashes."""
+def derive_node_name(host: str) -> str:
+    """Derive a node name from a host name: up to 40 lowercase letters, digits and dashes."""
     name = re.sub(r"[^a-z0-9]+", "-", host.split(".")[0].lower())[:40].strip("-")
     return name or "node"
 
@@ -205,77 +215,81 @@ def _default_data_dir(environ: Mapping[str, str]) -> Path:
     return Path(base) / "iarnet"
 
 
-def _conventions(environ: Mapping[str, str]) -> Layer:
-    """What everybody's tools understand, weaker than the file."""
+def _read_standard_variables(environ: Mapping[str, str]) -> ConfigLayer:
+    """Read the standard variables of other tools. The configuration file overrides them."""
     names = {"docker.host": "DOCKER_HOST", "telemetry.endpoint": "OTEL_EXPORTER_OTLP_ENDPOINT"}
     return {
-        key: Given(environ[name], Origin("environment", name)) for key, name in names.items() if environ.get(name)
+        key: ConfigValue(environ[name], ConfigOrigin("environment", name))
+        for key, name in names.items()
+        if environ.get(name)
     }
 
 
-def _find(cwd: Path, data_dir: Path) -> Path | None:
+def _find_config_file(cwd: Path, data_dir: Path) -> Path | None:
     return next((f for f in (cwd / "config.yaml", data_dir / "config.yaml") if f.is_file()), None)
 
 
-def _keys(model: type[BaseModel], prefix: str) -> Iterator[tuple[str, FieldInfo]]:
+def _walk_keys(model: type[BaseModel], prefix: str) -> Iterator[tuple[str, FieldInfo]]:
     for name, field in model.model_fields.items():
         key = prefix + (field.alias or name)
         if isinstance(field.annotation, type) and issubclass(field.annotation, BaseModel):
-            yield from _keys(field.annotation, f"{key}.")
+            yield from _walk_keys(field.annotation, f"{key}.")
         else:
             yield key, field
 
 
-def _collection(field: FieldInfo) -> Collection:
+def _collection_kind(field: FieldInfo) -> CollectionKind:
     kind = get_origin(field.annotation)
     return "list" if kind is tuple else "mapping" if kind is dict else ""
 
 
-def _written_out(key: str, given: Given) -> Given:
-    field = keys()[key]
+def _normalize(key: str, entry: ConfigValue) -> ConfigValue:
+    field = list_config_keys()[key]
     if Millis in get_args(field.annotation) or field.alias == "cpu":
-        return replace(given, value=str(given.value))  # YAML's 8 is eight cores, the code's 8 eight thousandths
-    if not isinstance(given.value, str) or not _is_path(field) or given.value.startswith("~"):
-        return given
-    # A relative path in a file means the same wherever the node is started from.
-    base = Path(given.origin.name).parent if given.origin.source == "file" else Path()
-    return replace(given, value=os.path.normpath(base.absolute() / given.value))
+        return replace(entry, value=str(entry.value))  # in YAML 8 means cores, not millicores
+    if not isinstance(entry.value, str) or not _is_path(field) or entry.value.startswith("~"):
+        return entry
+    # Resolve a relative path against its file, so that it does not depend on the working directory.
+    base = Path(entry.origin.name).parent if entry.origin.source == "file" else Path()
+    return replace(entry, value=os.path.normpath(base.absolute() / entry.value))
 
 
 def _is_path(field: FieldInfo) -> bool:
     return field.annotation is Path or Path in get_args(field.annotation) or FilePath in get_args(field.annotation)
 
 
-def _validated(layer: Layer) -> Settings:
+def _validate(layer: ConfigLayer) -> Settings:
     tree: dict[str, Any] = {}
-    for key, given in layer.items():
+    for key, entry in layer.items():
         *sections, last = key.split(".")
-        place = tree
+        parent = tree
         for section in sections:
-            place = place.setdefault(section, {})
-        place[last] = given.value
+            parent = parent.setdefault(section, {})
+        parent[last] = entry.value
     try:
         return Settings.model_validate(tree)
     except ValidationError as error:
-        raise _refusal(error, layer) from error
+        raise _to_config_error(error, layer) from error
 
 
-def _refusal(error: ValidationError, layer: Layer) -> InvalidConfig:
+def _to_config_error(error: ValidationError, layer: ConfigLayer) -> InvalidConfig:
     problems = [p for p in error.errors(include_url=False) if p["type"] != "default_factory_not_called"]
     lines, where = [], ""
     for problem in problems:
         loc = ".".join(str(part) for part in problem["loc"])
         key = next((k for k in layer if f"{loc}.".startswith(f"{k}.") or k.startswith(f"{loc}.")), loc)
-        origin = layer[key].origin if key in layer else Origin()
+        origin = layer[key].origin if key in layer else ConfigOrigin()
         where = where or str(origin)
-        lines.append(f"`{loc}` {_allowed(problem)} ({origin})")
-    return InvalidConfig("\n".join(lines), where=where, hint="docs/configuration.md says what each key takes")
+        lines.append(f"`{loc}` {_describe_problem(problem)} ({origin})")
+    return InvalidConfig(
+        "\n".join(lines), where=where, hint="See docs/configuration.md for the valid values of each key."
+    )
 
 
-def _allowed(problem: Mapping[str, object]) -> str:
+def _describe_problem(problem: Mapping[str, object]) -> str:
     rule = str(problem["msg"]).removeprefix("Value error, ").replace("Input should be", "must be")
-    rule = rule.replace("a valid tuple", "a list").replace("a valid dictionary", "a section of names and values")
+    rule = rule.replace("a valid tuple", "a list").replace("a valid dictionary", "a mapping")
     if isinstance(problem["input"], (Mapping, BaseModel)):
         return rule
-    quote = ": put it in quotes" if problem["type"] == "string_type" else ""
-    return f"{rule}{quote}, not {json.dumps(masked(problem['input']), default=str)}"
+    quote = " (put it in quotes)" if problem["type"] == "string_type" else ""
+    return f"{rule}{quote}, not {json.dumps(mask_secrets(problem['input']), default=str)}"

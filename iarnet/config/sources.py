@@ -1,4 +1,4 @@
-"""The places that settings come from, each flattened to key -> value and origin."""
+"""Configuration sources. Each is flattened into a layer that maps dotted keys to values and their origins."""
 
 import difflib
 import json
@@ -12,26 +12,28 @@ import yaml
 
 from iarnet.errors import InvalidConfig
 
-PREFIX = "IARNET_"
-ALIASES = {
+ENV_PREFIX = "IARNET_"
+ENV_ALIASES = {
     "IARNET_CPU_LIMIT": "resource_limits.cpu",
     "IARNET_MEMORY_LIMIT": "resource_limits.memory",
     "IARNET_GPU_LIMIT": "resource_limits.gpu",
 }
-# Ours, but not settings of a node: the command line's, the set-up's and the tests'.
-OTHERS = re.compile(r"IARNET_(CONFIG|SERVER|TOKEN|CACHE|FAULTS|TEST_.*)")
-# In a cluster with a Service named "iarnet", Kubernetes puts these into every container.
-SERVICE_LINKS = re.compile(r"IARNET_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)")
+# Variables of the CLI, the setup scripts and the tests.
+_NON_CONFIG_VARIABLES = re.compile(r"IARNET_(CONFIG|SERVER|TOKEN|CACHE|FAULTS|TEST_.*)")
+# Kubernetes injects these into every container if a Service is named "iarnet".
+_KUBERNETES_SERVICE_LINKS = re.compile(
+    r"IARNET_(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)"
+)
 
-Source = Literal["default", "file", "environment", "flag"]
-Collection = Literal["", "list", "mapping"]
+ConfigSourceKind = Literal["default", "file", "environment", "flag"]
+CollectionKind = Literal["", "list", "mapping"]
 
 
 @dataclass(frozen=True)
-class Origin:
-    """`name` is the file, the variable or the flag; `line` counts from 1."""
+class ConfigOrigin:
+    """Where a configuration value came from. `name` is the file, variable or flag; `line` starts at 1."""
 
-    source: Source = "default"
+    source: ConfigSourceKind = "default"
     name: str = ""
     line: int | None = None
 
@@ -40,115 +42,131 @@ class Origin:
 
 
 @dataclass(frozen=True)
-class Given:
+class ConfigValue:
+    """An unvalidated configuration value and its origin."""
+
     value: Any
-    origin: Origin
+    origin: ConfigOrigin
 
 
-Keys = Mapping[str, Collection]
-Layer = dict[str, Given]
+ConfigKeys = Mapping[str, CollectionKind]
+ConfigLayer = dict[str, ConfigValue]
 
 
-def file_layer(path: Path, keys: Keys) -> Layer:
-    """Relative paths in it are left as they are written. Raises `InvalidConfig` with file and line."""
-    loader = yaml.SafeLoader(_text(path))
+def read_file_layer(path: Path, keys: ConfigKeys) -> ConfigLayer:
+    """Read a YAML configuration file. Relative paths in it are not resolved.
+
+    Raises:
+        InvalidConfig: The file is unreadable or malformed, or a key is unknown or duplicated.
+    """
+    loader = yaml.SafeLoader(_read_text(path))
     try:
         root = loader.get_single_node()
         return {} if root is None else _flatten(loader, root, path, keys)
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         where = f"{path}:{mark.line + 1}" if mark else str(path)
-        raise InvalidConfig(f"not valid YAML: {getattr(error, 'problem', None) or error}", where=where) from error
+        raise InvalidConfig(f"Invalid YAML: {getattr(error, 'problem', None) or error}.", where=where) from error
     finally:
         loader.dispose()
 
 
-def environment_layer(environ: Mapping[str, str], keys: Keys) -> Layer:
-    """`IARNET_SECTION__KEY`, case and underscores within a key ignored; an empty variable counts as unset."""
+def read_environment_layer(environ: Mapping[str, str], keys: ConfigKeys) -> ConfigLayer:
+    """Read `IARNET_SECTION__KEY` variables, ignoring case and underscores within a key.
+
+    An empty variable is treated as unset.
+
+    Raises:
+        InvalidConfig: A variable is unknown or malformed.
+    """
     folded = {_fold(key): key for key in keys}
-    layer: Layer = {}
+    layer: ConfigLayer = {}
     for name, text in sorted(environ.items()):
-        if not name.startswith(PREFIX) or OTHERS.fullmatch(name) or not text:
+        if not name.startswith(ENV_PREFIX) or _NON_CONFIG_VARIABLES.fullmatch(name) or not text:
             continue
-        key, entry = _key_of(name, folded, keys)
-        origin = Origin("environment", name)
+        key, entry = _resolve_variable(name, folded, keys)
+        origin = ConfigOrigin("environment", name)
         if key is None:
-            if SERVICE_LINKS.fullmatch(name):
+            if _KUBERNETES_SERVICE_LINKS.fullmatch(name):
                 continue
-            raise _unknown(name, [_variable(k) for k in keys] + list(ALIASES), origin)
+            raise _unknown_key_error(name, [_variable_name(k) for k in keys] + list(ENV_ALIASES), origin)
         if entry:
             before = layer[key].value if key in layer else {}
-            layer[key] = Given({**before, entry: text}, origin)
+            layer[key] = ConfigValue({**before, entry: text}, origin)
         else:
-            layer[key] = Given(_from_text(text, keys[key], origin), origin)
+            layer[key] = ConfigValue(_parse_text(text, keys[key], origin), origin)
     return layer
 
 
-def flag_layer(flags: Mapping[str, Any], keys: Keys) -> Layer:
-    """Keys are dotted; a flag that is None was not given."""
-    layer: Layer = {}
+def read_flag_layer(flags: Mapping[str, Any], keys: ConfigKeys) -> ConfigLayer:
+    """Read command-line flags by dotted key, skipping those whose value is None."""
+    layer: ConfigLayer = {}
     for key, value in flags.items():
-        origin = Origin("flag", f"--option {key}" if "." in key else "--" + key.replace("_", "-"))
+        origin = ConfigOrigin("flag", f"--option {key}" if "." in key else "--" + key.replace("_", "-"))
         if key not in keys:
-            raise _unknown(key, list(keys), origin)
+            raise _unknown_key_error(key, list(keys), origin)
         if value is not None:
-            layer[key] = Given(_from_text(value, keys[key], origin) if isinstance(value, str) else value, origin)
+            layer[key] = ConfigValue(
+                _parse_text(value, keys[key], origin) if isinstance(value, str) else value, origin
+            )
     return layer
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     try:
         return path.read_text(encoding="utf-8")
     except FileNotFoundError as error:
-        raise InvalidConfig("there is no such configuration file", where=str(path)) from error
+        raise InvalidConfig("The configuration file does not exist.", where=str(path)) from error
     except (OSError, UnicodeDecodeError) as error:
-        raise InvalidConfig(f"the configuration file can't be read: {error}", where=str(path)) from error
+        raise InvalidConfig(f"Cannot read the configuration file: {error}.", where=str(path)) from error
 
 
-def _flatten(loader: yaml.SafeLoader, root: yaml.Node, path: Path, keys: Keys) -> Layer:
-    layer: Layer = {}
-    for key, node, line in _leaves(loader, root, path, keys, prefix=""):
-        origin = Origin("file", str(path), line)
+def _flatten(loader: yaml.SafeLoader, root: yaml.Node, path: Path, keys: ConfigKeys) -> ConfigLayer:
+    layer: ConfigLayer = {}
+    for key, node, line in _walk_leaves(loader, root, path, keys, prefix=""):
+        origin = ConfigOrigin("file", str(path), line)
         if key in layer:
-            raise InvalidConfig(f"`{key}` is there twice", where=str(origin), hint=f"first at {layer[key].origin}")
-        layer[key] = Given(loader.construct_object(node, deep=True), origin)
-    return {key: given for key, given in layer.items() if given.value is not None}
+            raise InvalidConfig(
+                f"Duplicate key `{key}`.", where=str(origin), hint=f"It is first set at {layer[key].origin}."
+            )
+        layer[key] = ConfigValue(loader.construct_object(node, deep=True), origin)
+    return {key: entry for key, entry in layer.items() if entry.value is not None}
 
 
-def _leaves(
-    loader: yaml.SafeLoader, node: yaml.Node, path: Path, keys: Keys, *, prefix: str
+def _walk_leaves(
+    loader: yaml.SafeLoader, node: yaml.Node, path: Path, keys: ConfigKeys, *, prefix: str
 ) -> Iterator[tuple[str, yaml.Node, int]]:
     if not isinstance(node, yaml.MappingNode):
         line = node.start_mark.line + 1
-        what = f"`{prefix[:-1]}` must be a section" if prefix else "must be keys and values"
-        raise InvalidConfig(f"{what}, not {_kind(node)}", where=f"{path}:{line}")
+        problem = f"`{prefix[:-1]}` must be a section" if prefix else "The configuration must be a mapping"
+        raise InvalidConfig(f"{problem}, not {_describe_node(node)}.", where=f"{path}:{line}")
     for key_node, value_node in node.value:
         line = key_node.start_mark.line + 1
         key = f"{prefix}{key_node.value}"
         if key in keys:
             yield key, value_node, line
         elif not any(k.startswith(f"{key}.") for k in keys):
-            raise _unknown(key, [*keys, *_sections(keys)], Origin("file", str(path), line))
+            raise _unknown_key_error(key, [*keys, *_section_names(keys)], ConfigOrigin("file", str(path), line))
         elif value_node.tag != "tag:yaml.org,2002:null":
-            yield from _leaves(loader, value_node, path, keys, prefix=f"{key}.")
+            yield from _walk_leaves(loader, value_node, path, keys, prefix=f"{key}.")
 
 
-def _kind(node: yaml.Node) -> str:
+def _describe_node(node: yaml.Node) -> str:
     return "a list" if isinstance(node, yaml.SequenceNode) else "a single value"
 
 
-def _sections(keys: Keys) -> set[str]:
+def _section_names(keys: ConfigKeys) -> set[str]:
     return {key.rsplit(".", n)[0] for key in keys for n in range(1, key.count(".") + 1)}
 
 
-def _key_of(name: str, folded: Mapping[str, str], keys: Keys) -> tuple[str | None, str]:
-    if name in ALIASES:
-        return ALIASES[name], ""
-    parts = name.removeprefix(PREFIX).split("__")
+def _resolve_variable(name: str, folded: Mapping[str, str], keys: ConfigKeys) -> tuple[str | None, str]:
+    if name in ENV_ALIASES:
+        return ENV_ALIASES[name], ""
+    parts = name.removeprefix(ENV_PREFIX).split("__")
     if key := folded.get(_fold(".".join(parts))):
         return key, ""
     parent = folded.get(_fold(".".join(parts[:-1])))
-    # The name within a mapping keeps its case: build arguments have one.
+    # Mapping entries keep their case, because build arguments are case-sensitive.
     return (parent, parts[-1]) if parent and keys[parent] == "mapping" else (None, "")
 
 
@@ -156,42 +174,42 @@ def _fold(key: str) -> str:
     return key.replace("_", "").lower()
 
 
-def _variable(key: str) -> str:
-    return PREFIX + re.sub(r"(?<=[a-z])(?=[A-Z])", "_", key).replace(".", "__").upper()
+def _variable_name(key: str) -> str:
+    return ENV_PREFIX + re.sub(r"(?<=[a-z])(?=[A-Z])", "_", key).replace(".", "__").upper()
 
 
-def _from_text(text: str, collection: Collection, origin: Origin) -> Any:
+def _parse_text(text: str, collection: CollectionKind, origin: ConfigOrigin) -> Any:
     if not collection:
         return text
     if text.lstrip().startswith("[" if collection == "list" else "{"):
         try:
             return json.loads(text)
         except ValueError as error:
-            raise InvalidConfig(f"not valid JSON: {error}", where=str(origin)) from error
+            raise InvalidConfig(f"Invalid JSON: {error}.", where=str(origin)) from error
     items = [item.strip() for item in text.split(",") if item.strip()]
     if collection == "list":
         return items
     if bad := next((item for item in items if "=" not in item), None):
-        raise InvalidConfig(f"`{bad}` has no value", where=str(origin), hint="write NAME=value,NAME=value")
+        raise InvalidConfig(f"`{bad}` has no value.", where=str(origin), hint="Use NAME=value,NAME=value.")
     return dict(item.split("=", 1) for item in items)
 
 
-def _unknown(key: str, known: list[str], origin: Origin) -> InvalidConfig:
-    near = difflib.get_close_matches(key, known, n=1, cutoff=0.5) or [
+def _unknown_key_error(key: str, known: list[str], origin: ConfigOrigin) -> InvalidConfig:
+    suggestions = difflib.get_close_matches(key, known, n=1, cutoff=0.5) or [
         k for k in known if k.rsplit(".", 1)[-1] == key.rsplit(".", 1)[-1]
     ]
-    hint = f"did you mean `{near[0]}`?" if near else "`iarnet config` lists every key"
-    return InvalidConfig(f"unknown key `{key}`", where=str(origin), hint=hint)
+    hint = f"Did you mean `{suggestions[0]}`?" if suggestions else "Run `iarnet config` to list all keys."
+    return InvalidConfig(f"Unknown key `{key}`.", where=str(origin), hint=hint)
 
 
 _USERINFO = re.compile(r"(?<=://)([^/@:\s]*):([^/@\s]*)(?=@)")
-_SECRETIVE = re.compile(r"secret|token|passw|key|credential", re.IGNORECASE)
+_SECRET_NAME = re.compile(r"secret|token|passw|key|credential", re.IGNORECASE)
 
 
-def masked(value: Any) -> Any:
-    """The value as it may be shown: no password in a URL, no value under a name that sounds secret."""
+def mask_secrets(value: Any) -> Any:
+    """Return a value for display, masking passwords in URLs and entries whose names suggest a secret."""
     if isinstance(value, Mapping):
-        return {k: "***" if _SECRETIVE.search(k) else masked(v) for k, v in value.items()}
+        return {k: "***" if _SECRET_NAME.search(k) else mask_secrets(v) for k, v in value.items()}
     if isinstance(value, str):
         return _USERINFO.sub(r"\1:***", value)
-    return [masked(v) for v in value] if isinstance(value, (list, tuple)) else value
+    return [mask_secrets(v) for v in value] if isinstance(value, (list, tuple)) else value

@@ -1,23 +1,44 @@
-"""What workflows hand to activities, one value each."""
+"""Inputs and results of activities. Each activity takes a single value."""
 
 from typing import Literal
 
-from iarnet.models.base import AppName, Time, Value
+from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import CertificateKind
-from iarnet.models.plan import Operation
+from iarnet.models.plan import ChangeCause, Operation
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.traffic import HostName
-from iarnet.models.workflow_io import ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.source import GitSource
+from iarnet.models.traffic import DomainName
+from iarnet.models.workflow_io import ChangeRequest
 
 ChangeKind = Literal["deploy", "stop", "delete"]
 
 
-class PrepareInput(Value):
-    """Plan a change, place it and, unless `dry_run`, reserve what it needs.
+class BeginInput(Value):
+    """Input that records the start of a change and gives the app a new epoch.
 
-    `commit` is what was analysed for it: another import may end meanwhile. Without one, the newest.
-    `compensation`: the plan undoes a change to the revision `undoes` (0: to nothing), and does not take the place of
-    its plan.
+    `request` is stored so that a retry can reuse it.
+    """
+
+    app: AppName
+    cause: ChangeCause
+    workflow_id: str
+    run_id: str
+    node: str = ""
+    git: GitSource | None = None
+    trace: str = ""
+    request: ChangeRequest | None = None
+
+
+class PrepareInput(Value):
+    """Input for planning a change, placing its components and reserving capacity.
+
+    Attributes:
+        commit: The commit that was analyzed for this change; another import may finish in the meantime. Empty selects
+            the newest.
+        dry_run: Reserve nothing.
+        compensation: The plan rolls back a change, and does not replace that change's stored plan.
+        reverted_revision: Target revision of the change that is rolled back; 0 if it had none.
     """
 
     deployment: Deployment
@@ -30,7 +51,7 @@ class PrepareInput(Value):
 
 
 class OperationInput(Value):
-    """One operation of a deployment, under its epoch."""
+    """One operation of a deployment, with the epoch that fences it."""
 
     app: AppName
     deployment_id: str
@@ -39,54 +60,53 @@ class OperationInput(Value):
 
 
 class OperationBatch(Value):
-    """Effects of one node, in one activity. `signal` is what its run hears `BatchProgress` by; `undoing`: one failure
-    keeps nothing from the rest but what stands behind it."""
+    """Operations that one node executes in a single activity.
+
+    Attributes:
+        signal: Name of the signal that delivers `BatchProgress` to the workflow.
+        rolling_back: A failure skips only the operations that depend on the failed one.
+    """
 
     operations: tuple[OperationInput, ...]
     signal: str
     rolling_back: bool = False
 
 
-StepState = Literal["started", "done", "failed"]
+BatchStepState = Literal["started", "done", "failed"]
 
 
-class Step(Value):
-    """What has become of an operation in a batch. `failed` is final, and has a `failure`."""
+class BatchStep(Value):
+    """State of one operation in a batch. `failed` is final and comes with a `failure`."""
 
     operation: str
-    state: StepState
-    failure: Failure | None = None
+    state: BatchStepState
+    failure: DeploymentFailure | None = None
 
 
 class BatchProgress(Value):
-    """In the order in which it happened. A step may be told twice."""
+    """State changes of a batch's operations, in order. A step may be reported twice."""
 
-    steps: tuple[Step, ...] = ()
+    steps: tuple[BatchStep, ...] = ()
 
 
 class FinishInput(Value):
-    """The end of a change, to be recorded. `reverted_overrides`: the settings that are to be as they were."""
+    """Input that records the end of a change.
+
+    `reverted_overrides` lists the override keys to restore to their previous values.
+    """
 
     deployment: Deployment
     kind: ChangeKind
     status: DeploymentStatus
-    progress: Progress
-    failure: Failure | None = None
+    progress: DeploymentProgress
+    failure: DeploymentFailure | None = None
     notes: tuple[str, ...] = ()
     reverted_overrides: tuple[str, ...] = ()
     duration_s: float = 0.0
 
 
-class Hold(Value):
-    """A change takes components from the watch (`components` empty: all), or with `release` gives them back."""
-
-    run_id: str
-    components: tuple[str, ...] = ()
-    release: bool = False
-
-
 class ProviderEventBatch(Value):
-    """Numbered changes on one provider, as its watcher saw them."""
+    """Events and status changes that a monitor observed on one provider, ordered by `cursor`."""
 
     provider_id: str
     cursor: int
@@ -94,47 +114,19 @@ class ProviderEventBatch(Value):
     status: Literal["active", "unreachable"] | None = None
 
 
-class FollowInput(Value):
-    """Follow a provider from `cursor` on; a newer `session` ends an older one."""
+class FollowProviderInput(Value):
+    """Input for streaming a provider's events after `cursor`. A newer `session` ends an older one."""
 
     provider_id: str
     session: str
     cursor: int = 0
 
 
-class ProviderWatchState(Value):
-    """What `ProviderWatch` carries over continue-as-new."""
-
-    provider_id: str
-    home: str
-    cursor: int = 0
-    status: Literal["active", "unreachable"] = "active"
-
-
-class RestartHistory(Value):
-    """The budget of one instance: when it was restarted, in seconds since the epoch, oldest first."""
-
-    instance: str
-    times: tuple[float, ...] = ()
-    crash_looping: bool = False
-
-
-class HealthWatchState(Value):
-    """What `HealthWatch` carries over continue-as-new."""
-
-    app: AppName
-    holds: tuple[Hold, ...] = ()
-    restarts: tuple[RestartHistory, ...] = ()
-    pending: tuple[ProviderEvent, ...] = ()
-    lost: tuple[str, ...] = ()
-    heal: ChangeRequest | None = None
-
-
 RestartReason = Literal["died", "unhealthy", "requested"]
 
 
 class RestartInput(Value):
-    """Restart one instance in place, because it ended, does not answer, or somebody wants it."""
+    """Input for restarting an instance in place: it exited, is unhealthy, or a user requested it."""
 
     app: AppName
     component: str
@@ -144,52 +136,47 @@ class RestartInput(Value):
 
 
 class RestartResult(Value):
-    """`ignored`: it is well or nobody wants it; `gone`: there is nothing to restart; `failed`: it did not come up."""
+    """Outcome of an in-place restart.
+
+    `ignored`: the instance is healthy or no longer needed. `gone`: it no longer exists. `failed`: it did not become
+    ready.
+    """
 
     outcome: Literal["restarted", "ignored", "gone", "failed"]
     detail: str = ""
 
 
-class CertificateWatchState(Value):
-    """What `CertificateWatch` carries over continue-as-new.
-
-    `kind` is how it got the certificate, "" before the first. Since then there were `failures`, and nobody is asked
-    before `retry_at`.
-    """
-
-    host: HostName
-    kind: CertificateKind | Literal[""] = ""
-    failures: int = 0
-    retry_at: Time | None = None
-
-
 class CertificateStatus(Value):
-    """A domain and its certificate, if it has one. `kind` is "" when the domain is gone."""
+    """Certificate state of a domain. `kind` is empty if the domain was deleted."""
 
     app: str = ""
     kind: CertificateKind | Literal[""] = ""
-    renew_at: Time | None = None
-    expires_at: Time | None = None
+    renew_at: Timestamp | None = None
+    expires_at: Timestamp | None = None
 
 
-class IssueInput(Value):
-    """Get a certificate for a host in this way."""
+class IssueCertificateInput(Value):
+    """Input for obtaining a certificate of the given kind for a host."""
 
-    host: HostName
+    host: DomainName
     kind: CertificateKind
 
 
-class IssueResult(Value):
-    """`renew_at` None: there is none, because of `problem`. For `retry_after_s` an authority wants
-    to be left alone."""
+class IssueCertificateResult(Value):
+    """Outcome of a certificate request.
 
-    renew_at: Time | None = None
+    Attributes:
+        renew_at: When to renew; None if no certificate was issued, with the reason in `problem`.
+        retry_after_s: Seconds that the CA asks clients to wait before the next attempt.
+    """
+
+    renew_at: Timestamp | None = None
     problem: str = ""
     retry_after_s: float = 0.0
 
 
 class DomainProblem(Value):
-    """Why a domain has no valid certificate, or soon won't; "" when all is well."""
+    """Why a domain has no valid certificate or is about to lose it. An empty `problem` clears the error."""
 
-    host: HostName
+    host: DomainName
     problem: str = ""

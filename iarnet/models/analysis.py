@@ -1,4 +1,4 @@
-"""What analysis says about one tree of files."""
+"""The result of analyzing a source tree."""
 
 from typing import Literal
 
@@ -10,7 +10,7 @@ from iarnet.models.edge import Edge
 
 
 class Evidence(Value):
-    """Where a fact comes from. `fact` is `component`, `component.field` or `from->to`."""
+    """The source of an analysis fact. `fact` is `component`, `component.field` or `from->to`."""
 
     fact: str
     value: str
@@ -20,17 +20,18 @@ class Evidence(Value):
     detector: str = ""
 
     @property
-    def place(self) -> str:
-        """`compose.yaml:12`, or the file alone."""
-        return place(self.file, self.line)
+    def location(self) -> str:
+        """The file and line, such as `compose.yaml:12`."""
+        return format_location(self.file, self.line)
 
 
-def place(file: str, line: int | None) -> str:
+def format_location(file: str, line: int | None) -> str:
+    """Format a source location as `file:line`, or as `file` if the line is unknown."""
     return f"{file}:{line}" if line else file
 
 
-class Warning(Value):
-    """Something a person should know: a contradiction, a guess, a thing not understood."""
+class AnalysisWarning(Value):
+    """A finding that the user should review, such as a conflict, an assumption or unsupported syntax."""
 
     code: str
     message: str
@@ -40,12 +41,15 @@ class Warning(Value):
 
 
 class Analysis(Value):
-    """`tree` is what was read (`Source.part`); the same edition always says the same of it."""
+    """Components and dependencies detected in a source tree.
+
+    `tree` identifies the analyzed Git tree. The same tree and `analyzer_digest` always produce the same result.
+    """
 
     tree: str
     components: tuple[Component, ...] = ()
     edges: tuple[Edge, ...] = ()
     evidence: tuple[Evidence, ...] = ()
-    warnings: tuple[Warning, ...] = ()
+    warnings: tuple[AnalysisWarning, ...] = ()
     version: int = 1
     analyzer_digest: str = ""

@@ -1,10 +1,10 @@
-"""An application and the immutable states that were asked of it."""
+"""Applications, their immutable revisions and their events."""
 
 from typing import Any, Literal
 
 from pydantic import Field
 
-from iarnet.models.base import AppName, Time, Value
+from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 from iarnet.models.source import GitSource
@@ -13,11 +13,11 @@ AppStatus = Literal["idle", "deploying", "running", "degraded", "stopping", "sto
 
 
 class AppOverrides(Value):
-    """What a user changes about an app without a commit. Keys are `component.field` (`web.replicas`) or
-    `component.env.NAME`; each wins over analysis.
+    """Changes that a user applies to an app without a commit. They take precedence over the analysis.
 
-    `secrets` maps `component.env.NAME` to the name of a stored secret. `observed` is what nobody has set, and a start
-    has shown to be otherwise than analysis says (`web.port`).
+    Keys are `component.field` (such as `web.replicas`) or `component.env.NAME`. `secrets` maps `component.env.NAME`
+    to the name of a stored secret. `observed` holds corrections that were detected at startup rather than set by a
+    user, such as `web.port`.
     """
 
     values: dict[str, str] = Field(default={}, examples=[{"web.replicas": "2"}])
@@ -26,7 +26,11 @@ class AppOverrides(Value):
 
 
 class App(Value):
-    """`epoch` is raised by the first activity of each change; `revision` is the one that runs (0: none)."""
+    """An application: a Git source, its overrides and its current state.
+
+    `epoch` is incremented by the first activity of each change. `revision` is the running revision, or 0 if there is
+    none.
+    """
 
     name: AppName
     title: str = ""
@@ -36,15 +40,16 @@ class App(Value):
     commit: str | None = None
     revision: int = 0
     epoch: int = 0
-    created_at: Time
-    updated_at: Time
+    created_at: Timestamp
+    updated_at: Timestamp
 
 
 class Revision(Value):
-    """An immutable desired state. `number` starts at 1; `images` maps component to image.
+    """An immutable desired state of an application.
 
-    `subdir` is the folder of `tree` that is the application. `left_out`: the components that its deployment was not
-    of, each with the tree that it is made from instead; with none, one that it has not.
+    `number` starts at 1. `images` maps each component to its image. `subdir` is the application's directory in
+    `tree`. `skipped_components` maps each component that a partial deployment left out to the tree it is still built
+    from; an empty value means that the component is not deployed.
     """
 
     app: AppName
@@ -57,20 +62,22 @@ class Revision(Value):
     images: dict[str, str] = {}
     settings: AppOverrides = AppOverrides()
     skipped_components: dict[str, str] = {}
-    created_at: Time
+    created_at: Timestamp
 
-    def tree_of(self, component: str) -> str:
+    def get_tree(self, component: str) -> str:
+        """Return the Git tree that a component is built from."""
         return self.skipped_components.get(component, self.tree)
 
-    def component(self, name: str) -> Component | None:
+    def get_component(self, name: str) -> Component | None:
+        """Return the component with this name, or None."""
         return next((c for c in self.components if c.name == name), None)
 
 
-class Event(Value):
-    """One line of an app's story, numbered per node."""
+class AppEvent(Value):
+    """An entry in an application's event log. `id` increases across all applications."""
 
     id: int = 0
-    time: Time
+    time: Timestamp
     app: str
     component: str = ""
     instance: str = ""

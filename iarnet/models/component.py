@@ -1,33 +1,44 @@
-"""A unit of deployment, as analysis finds it and a revision fixes it."""
+"""Components: the units of deployment that analysis detects and a revision records."""
 
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
 from iarnet.models.base import ComponentName, Value
-from iarnet.models.container import Container, File, HostName
+from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.resources import MIB, Resources
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
 EnvName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$", max_length=256)]
 
 
-HARMLESS_CAPABILITIES = frozenset(
+UNPRIVILEGED_CAPABILITIES = frozenset(
     {"CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETGID", "SETUID"}
 )
-"""What a repository may give its components by itself: images need these to hand their files to an unprivileged user.
-Anything else only a user's setting grants, as it can lead out of the container."""
+"""Linux capabilities that a repository may request. Images need them to chown files and drop privileges.
+
+Any other capability may allow a container escape, so only a user's override can grant it.
+"""
 
 
-IN_BROWSER = ("NEXT_PUBLIC_", "VITE_", "REACT_APP_", "NUXT_PUBLIC_", "PUBLIC_", "VUE_APP_", "GATSBY_", "NG_APP_")
-"""How settings begin that a build writes into pages. What runs in a browser can't be told anything later."""
+BROWSER_ENV_PREFIXES = (
+    "NEXT_PUBLIC_",
+    "VITE_",
+    "REACT_APP_",
+    "NUXT_PUBLIC_",
+    "PUBLIC_",
+    "VUE_APP_",
+    "GATSBY_",
+    "NG_APP_",
+)
+"""Prefixes of environment variables that front-end builds embed in assets. They cannot be set at run time."""
 
 
 class Port(Value):
-    """A port that the component listens on; `publish` asks for an address outside the app's network.
+    """A port that a component listens on.
 
-    `publish="auto"` takes a free host port and keeps it; `"prefer"` takes `host_port` when it is free and any
-    other one when it is not; `"exact"` takes `host_port` or refuses.
+    `publish` exposes it outside the app's network. `auto` allocates a free host port and keeps it. `prefer` uses
+    `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails.
     """
 
     port: int = Field(ge=1, le=65535)
@@ -37,19 +48,18 @@ class Port(Value):
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:
-        """What it is on the wire."""
+        """The transport protocol of the port."""
         return "udp" if self.protocol == "udp" else "tcp"
 
 
-ASKED_HOST = "localhost"
-"""For whom a health check by HTTP asks: a framework that only knows some hosts knows this one, and answers all others
-with 400."""
+HEALTH_CHECK_HOST = "localhost"
+"""`Host` header of HTTP health checks. Frameworks with a host allowlist accept it and reject others with 400."""
 
 
 class HealthCheck(Value):
-    """When an instance counts as ready, and as hanging afterwards (`retries` failures in a row).
+    """Readiness and liveness check of an instance. `retries` consecutive failures make it unhealthy.
 
-    `grpc` asks by the protocol grpc.health.v1, of one `service` of the server or of the server as a whole.
+    The type `grpc` uses the grpc.health.v1 protocol, for one `service` or for the whole server.
     """
 
     type: Literal["http", "grpc", "tcp", "command", "none"] = "tcp"
@@ -63,18 +73,21 @@ class HealthCheck(Value):
     retries: int = Field(default=3, ge=1)
 
     @property
-    def good_below(self) -> int:
-        """The HTTP statuses that count as ready. For the path `/`, which is often only our guess, any but a failure:
-        an application without a start page or with a login answers 404 or 401 there and is up."""
+    def min_failure_status(self) -> int:
+        """The lowest HTTP status that fails the check.
+
+        The path `/` is often only a guess, so only server errors fail there: a healthy application without a home
+        page, or with a login, responds with 404 or 401.
+        """
         return 500 if self.path == "/" else 400
 
 
 class CircuitBreakerLimits(Value):
-    """How much the gateway leads to each port of a component at a time; None: any number.
+    """Concurrency limits that the gateway enforces for each port of a component. Null means unlimited.
 
-    What is above is turned away at once: requests with 503, connections by closing them. Without room among the
-    `connections`, requests are `pending`. `retries`: requests that are being sent again, also those that wait for a
-    successor.
+    Excess requests are rejected immediately with 503, and excess connections are closed. `pending` limits requests
+    that wait for one of the `connections`. `retries` limits requests that are being retried, including those waiting
+    for a replacement instance.
     """
 
     connections: int | None = Field(default=None, ge=1, le=1_000_000)
@@ -84,9 +97,10 @@ class CircuitBreakerLimits(Value):
 
 
 class OutlierDetection(Value):
-    """An instance that answers so many requests in a row with 500 or more gets none for a while.
+    """Temporary ejection of failing instances from load balancing.
 
-    `percent`: of the instances, that many at most at a time. Those that are left must carry the load.
+    An instance that returns `after` consecutive 5xx responses receives no requests for `for_s` seconds. At most
+    `percent` percent of the instances are ejected at a time, because the rest must carry the load.
     """
 
     after: int = Field(default=5, ge=1, le=1_000_000)
@@ -95,10 +109,10 @@ class OutlierDetection(Value):
 
 
 class EnvVar(Value):
-    """One setting. `value` may contain `{secret}`, which stands for the secret that `secret` names.
+    """An environment variable. `{secret}` in `value` is replaced with the stored secret that `secret` names.
 
-    A name without value and secret is what the code reads and nobody has set: `required` says whether it
-    can start without.
+    A variable with neither `value` nor `secret` is read by the code but not set. `required` means that the component
+    cannot start without it.
     """
 
     name: EnvName
@@ -108,8 +122,10 @@ class EnvVar(Value):
 
 
 class Volume(Value):
-    """A named directory that survives its instances. `name` is unique within the component; `of`: the component whose
-    volume it is, where that is another one."""
+    """A named directory that outlives its instances.
+
+    `name` is unique within the component. `owner_component` is set if the volume belongs to another component.
+    """
 
     name: ComponentName
     path: str = Field(pattern=r"^/")
@@ -117,12 +133,12 @@ class Volume(Value):
     owner_component: ComponentName | None = None
 
 
-class Build(Value):
-    """How the image of a component is made from the tree at `context` (a path within the repository).
+class BuildSpec(Value):
+    """How to build a component's image from the repository directory `context`.
 
-    With `dockerfile` (a path within the repository) the repository says how; with `recipe`, the text of a
-    generated Dockerfile, we do. `added`: what of the tree is then put on top, as pairs of a path within it and one
-    within the image; a folder's content lies over what is there already.
+    `dockerfile` is the path of a Dockerfile in the repository; `dockerfile_inline` is the text of a generated one.
+    `overlay` lists pairs of a repository path and an image path to copy on top of the built image. Directories are
+    merged with existing content.
     """
 
     context: str = "."
@@ -134,8 +150,10 @@ class Build(Value):
 
 
 class Component(Value):
-    """Exactly one of `image` and `build` is set. `aliases`: further names under which its neighbours find it;
-    `files`: what is put into its container."""
+    """A deployable part of an application. Exactly one of `image` and `build` is set.
+
+    `aliases` are additional host names by which other components reach it. `files` are copied into its container.
+    """
 
     name: ComponentName
     kind: ComponentKind
@@ -143,7 +161,7 @@ class Component(Value):
     framework: str | None = None
     root: str = "."
     image: str | None = None
-    build: Build | None = None
+    build: BuildSpec | None = None
     entrypoint: tuple[str, ...] | None = None
     command: tuple[str, ...] | None = None
     start_command: str | None = None
@@ -159,15 +177,15 @@ class Component(Value):
     capabilities: tuple[str, ...] = ()
     working_dir: str | None = None
     aliases: tuple[HostName, ...] = ()
-    files: tuple[File, ...] = ()
-    container: Container = Container()
+    files: tuple[ContainerFile, ...] = ()
+    container: ContainerOptions = ContainerOptions()
 
     @property
-    def powers(self) -> tuple[str, ...]:
-        """The capabilities that only a user can have granted."""
-        return tuple(name for name in self.capabilities if name not in HARMLESS_CAPABILITIES)
+    def privileged_capabilities(self) -> tuple[str, ...]:
+        """The requested Linux capabilities that only a user's override can grant."""
+        return tuple(name for name in self.capabilities if name not in UNPRIVILEGED_CAPABILITIES)
 
     @property
     def port(self) -> Port | None:
-        """The port that others mean when they only name the component."""
+        """The default port, which is used when a component is referenced without one."""
         return self.ports[0] if self.ports else None

@@ -1,4 +1,4 @@
-"""What a component asks of the container that it runs in."""
+"""Container runtime options of a component."""
 
 import re
 from typing import Annotated, Literal
@@ -7,52 +7,60 @@ from pydantic import AfterValidator, Field, StringConstraints
 
 from iarnet.models.base import Value
 
-RESERVED = ("iarnet.", "com.docker.")
-"""What the labels begin with by which things on an engine are found."""
+RESERVED_LABEL_PREFIXES = ("iarnet.", "com.docker.")
+"""Label prefixes that IARNet and Docker use to find their own resources."""
 
 
-def _free(label: str) -> str:
-    if label.startswith(RESERVED):
-        raise ValueError(f"labels that begin with {' or '.join(RESERVED)} belong to others")
+def _reject_reserved_label(label: str) -> str:
+    if label.startswith(RESERVED_LABEL_PREFIXES):
+        raise ValueError(f"labels starting with {' or '.join(RESERVED_LABEL_PREFIXES)} are reserved")
     return label
 
 
-_ADDRESS = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){3}")
+_IPV4_ADDRESS = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){3}")
 HostName = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,252}[A-Za-z0-9_])?$")]
-Sysctl = Annotated[str, StringConstraints(pattern=r"^(net\.|kernel\.(msg|shm|sem)|fs\.mqueue\.)[a-zA-Z0-9_./-]*$")]
-"""Those that count within a container alone."""
-Label = Annotated[str, StringConstraints(min_length=1, max_length=256), AfterValidator(_free)]
-Address = Annotated[str, StringConstraints(pattern=r"^[0-9A-Fa-f.:]{2,45}$")]
-Folder = Annotated[str, StringConstraints(pattern=r"^/[^\x00:]*$", max_length=4096)]
+SysctlName = Annotated[
+    str, StringConstraints(pattern=r"^(net\.|kernel\.(msg|shm|sem)|fs\.mqueue\.)[a-zA-Z0-9_./-]*$")
+]
+"""Name of a namespaced sysctl, which affects only its own container."""
+LabelKey = Annotated[str, StringConstraints(min_length=1, max_length=256), AfterValidator(_reject_reserved_label)]
+IpAddress = Annotated[str, StringConstraints(pattern=r"^[0-9A-Fa-f.:]{2,45}$")]
+ContainerPath = Annotated[str, StringConstraints(pattern=r"^/[^\x00:]*$", max_length=4096)]
 
-STOP_S = 10.0
-"""From the signal to end until SIGKILL, where nothing else is asked for."""
-MAX_STOP_S = 90.0
-"""Less than what a removal may take in all."""
-PIDS = 512
-MAX_PIDS = 4096
+DEFAULT_STOP_GRACE_PERIOD_S = 10.0
+"""Default time between the stop signal and SIGKILL."""
+MAX_STOP_GRACE_PERIOD_S = 90.0
+"""Must stay below the timeout for removing an instance."""
+DEFAULT_PIDS_LIMIT = 512
+MAX_PIDS_LIMIT = 4096
 MAX_FILE_BYTES = 64 * 1024
-"""Of one file. It travels with the component, through every plan and record of a deployment."""
+"""Maximum size of one file. Its content is included in every plan and record of a deployment."""
 
 
-def is_address(host: str) -> bool:
-    """A fixed address that a component had elsewhere is one of its names here."""
-    return _ADDRESS.fullmatch(host) is not None
+def is_ipv4_address(host: str) -> bool:
+    """Return whether a host name looks like an IPv4 address.
+
+    A static address that a repository declares for a component is treated as one of the component's aliases.
+    """
+    return _IPV4_ADDRESS.fullmatch(host) is not None
 
 
 class Ulimit(Value):
-    """-1: no limit."""
+    """Soft and hard value of a ulimit. -1 means unlimited."""
 
     soft: int = Field(ge=-1)
     hard: int = Field(ge=-1)
 
 
-class File(Value):
-    """A file that is put into the container before it starts. `value` and `secret` are as those of a setting; without
-    both, somebody still has to say what is in it. `mode` in the bits of chmod."""
+class ContainerFile(Value):
+    """A file that is copied into the container before it starts.
+
+    `value` and `secret` work as for an environment variable. If neither is set, the user must still provide the
+    content. `mode` holds the permission bits, as for chmod.
+    """
 
     name: str = Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$")
-    path: Folder
+    path: ContainerPath
     value: str | None = Field(default=None, max_length=MAX_FILE_BYTES)
     secret: str | None = None
     mode: int = Field(default=0o444, ge=0, le=0o7777)
@@ -60,36 +68,38 @@ class File(Value):
     gid: int = Field(default=0, ge=0, le=2**31 - 1)
 
 
-class Container(Value):
-    """What is not given stays as the image and the engine have it. Nothing here reaches the host or another
-    application, so a repository may ask for it: no devices, no folders and no namespaces of the host.
+class ContainerOptions(Value):
+    """Container runtime options. Unset options keep the defaults of the image and the engine.
 
-    `network="none"`: no network at all. `hosts`: names that it finds at these addresses; `host-gateway` is the
-    engine's host. `dropped`: capabilities that it does without (`ALL`: all but those that it asks for). `tmpfs`:
-    folders in memory, with their mount options. `oom_score`: above 0, the kernel ends it earlier when memory runs
-    out. `runtime`: one that the engine knows.
+    No option gives access to the host or to another application, so a repository may request any of them. Host
+    devices, directories and namespaces are not supported.
+
+    `network="none"` disables networking. `extra_hosts` maps host names to addresses; `host-gateway` is the engine's
+    host. `cap_drop` lists Linux capabilities to drop; `ALL` drops all except the requested ones. `tmpfs` maps
+    in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
+    when memory runs out. `runtime` names a runtime configured in the engine.
     """
 
     network: Literal["app", "none"] = "app"
     hostname: HostName | None = None
     domain: HostName | None = None
-    extra_hosts: dict[HostName, Address | Literal["host-gateway"]] = {}
-    dns: tuple[Address, ...] = ()
+    extra_hosts: dict[HostName, IpAddress | Literal["host-gateway"]] = {}
+    dns: tuple[IpAddress, ...] = ()
     dns_search: tuple[str, ...] = ()
     dns_options: tuple[str, ...] = ()
     init: bool = True
     tty: bool = False
     stdin: bool = False
     stop_signal: str | None = Field(default=None, pattern=r"^[A-Za-z0-9+-]{1,20}$")
-    stop_grace_period_s: float = Field(default=STOP_S, ge=0, le=MAX_STOP_S)
+    stop_grace_period_s: float = Field(default=DEFAULT_STOP_GRACE_PERIOD_S, ge=0, le=MAX_STOP_GRACE_PERIOD_S)
     read_only: bool = False
-    tmpfs: dict[Folder, str] = {}
+    tmpfs: dict[ContainerPath, str] = {}
     shm_bytes: int = Field(default=0, ge=0)
-    pids: int = Field(default=PIDS, ge=1, le=MAX_PIDS)
+    pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_PIDS_LIMIT)
     ulimits: dict[str, Ulimit] = {}
-    sysctls: dict[Sysctl, str] = {}
+    sysctls: dict[SysctlName, str] = {}
     groups: tuple[str, ...] = ()
     cap_drop: tuple[str, ...] = ()
     oom_score: int = Field(default=0, ge=0, le=1000)
     runtime: str | None = Field(default=None, pattern=r"^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$")
-    labels: dict[Label, str] = {}
+    labels: dict[LabelKey, str] = {}

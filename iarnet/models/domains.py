@@ -1,52 +1,52 @@
-"""Names under which people reach what runs, and what proves that a name is ours."""
+"""Domains, their TLS certificates and ACME challenges."""
 
 from typing import Literal
 
 from pydantic import Field
 
-from iarnet.models.base import AppName, ComponentName, Time, Value
-from iarnet.models.traffic import HostName
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value
+from iarnet.models.traffic import DomainName
 
 CertificateKind = Literal["internal", "uploaded", "acme", "none"]
 
 
 class Domain(Value):
-    """A name under which people reach a component, at the gateway's ports for HTTP and HTTPS.
+    """A host name that routes to a component through the gateway's HTTP and HTTPS ports.
 
-    `*.example.org` is every name of one more part, only with a certificate that is `given`, our `own`, or `none`.
-    `port` 0 is the component's first for HTTP. `plain` answers HTTP, too, instead of redirecting it to HTTPS; always
-    so with `none`. With `redirect_to`, everything is redirected there, path and query kept. `problem` is why it has
-    no valid certificate, in words; written by the node.
+    A wildcard such as `*.example.org` matches one additional label and requires the certificate kind `uploaded`,
+    `internal` or `none`. `port` 0 selects the component's first HTTP port. `allow_http` serves plain HTTP instead of
+    redirecting to HTTPS, and is implied by `none`. `redirect_to` redirects all requests to another host, keeping path
+    and query. `problem` is set by the node and explains why there is no valid certificate.
     """
 
-    host: HostName
+    host: DomainName
     app: AppName
     component: ComponentName
     port: int = Field(default=0, ge=0, le=65535)
     certificate: CertificateKind = "internal"
     allow_http: bool = False
-    redirect_to: HostName | None = None
+    redirect_to: DomainName | None = None
     problem: str = ""
 
 
 class Certificate(Value):
-    """For a domain. `chain` is PEM, the leaf first.
+    """The TLS certificate of a domain. `chain` is PEM, with the leaf first.
 
-    The private key is the secret `key`, `tls/{host}/{first 16 hex digits of the leaf's SHA-256}`: a new certificate
-    has a key name of its own, so that both change in one step.
+    `key` names the secret that holds the private key: `tls/{host}/{first 16 hex digits of the leaf's SHA-256}`. Each
+    certificate has its own key name, so that both are replaced atomically.
     """
 
-    host: HostName
+    host: DomainName
     chain: str
     key: str
-    not_before: Time
-    not_after: Time
+    not_before: Timestamp
+    not_after: Timestamp
     issuer: str
 
 
-class Challenge(Value):
-    """What an ACME server asks for at http://{host}/.well-known/acme-challenge/{token} (RFC 8555, 8.3)."""
+class AcmeChallenge(Value):
+    """An HTTP-01 challenge, served at http://{host}/.well-known/acme-challenge/{token} (RFC 8555, 8.3)."""
 
-    host: HostName
+    host: DomainName
     token: str = Field(pattern=r"^[A-Za-z0-9_-]{1,256}$")
     answer: str = Field(pattern=r"^[A-Za-z0-9_.-]{1,512}$")

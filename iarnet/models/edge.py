@@ -1,4 +1,4 @@
-"""Who needs whom."""
+"""Dependencies between components."""
 
 from typing import Literal
 
@@ -6,18 +6,18 @@ from pydantic import Field
 
 from iarnet.models.base import ComponentName, Value
 
-Condition = Literal["started", "healthy", "completed"]
+DependencyCondition = Literal["started", "healthy", "completed"]
 EdgeType = Literal["http", "grpc", "websocket", "tcp", "udp", "database", "cache", "queue", "volume", "order"]
 
 
 class Edge(Value):
-    """`from` needs `to`: it starts once `to` meets `condition`.
+    """A dependency: `from` starts once `to` meets `condition`.
 
-    `env` names the setting of `from` that the code reads to find `to`, when the analysis has seen one.
+    `env` is the environment variable that `from` reads to locate `to`, if the analysis found one.
     """
 
     from_: ComponentName = Field(alias="from")
     to: ComponentName
     type: EdgeType = "tcp"
-    condition: Condition = "healthy"
+    condition: DependencyCondition = "healthy"
     env: str | None = None

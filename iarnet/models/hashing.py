@@ -2,7 +2,7 @@
 
 A hash decides whether an instance is replaced and whether an image is rebuilt, so it must not depend on the shape of
 the models. Only the fields listed here count, and only if they differ from their default. Adding a field with a
-default therefore changes no existing hash. Changing a default or a listed name does: increase `VERSION` then.
+default therefore changes no existing hash. Changing a default or a listed name does: increase `HASH_VERSION` then.
 """
 
 import hashlib
@@ -11,21 +11,21 @@ from collections.abc import Mapping
 
 from pydantic import BaseModel
 
-VERSION = 2
+HASH_VERSION = 2
 
 HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
     "InstanceSpec": (
         *("app", "component", "kind", "replica", "image", "entrypoint", "command", "env", "ports", "volumes"),
         *("resources", "health", "user", "capabilities", "working_dir", "aliases", "files", "container"),
     ),
-    "Build": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
-    "Container": (
+    "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
+    "ContainerOptions": (
         *("network", "hostname", "domain", "extra_hosts", "dns", "dns_search", "dns_options", "init", "tty", "stdin"),
         *("stop_signal", "stop_grace_period_s", "read_only", "tmpfs", "shm_bytes", "pids", "ulimits", "sysctls"),
         *("groups", "cap_drop", "oom_score", "runtime", "labels"),
     ),
     "EnvVar": ("name", "value", "secret", "required"),
-    "File": ("name", "path", "value", "secret", "mode", "uid", "gid"),
+    "ContainerFile": ("name", "path", "value", "secret", "mode", "uid", "gid"),
     "HealthCheck": (
         *("type", "path", "service", "port", "command"),
         *("interval_s", "timeout_s", "start_period_s", "retries"),
@@ -40,7 +40,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
 
 def compute_hash(*parts: object) -> str:
     """Return 16 hex digits of the SHA-256 of `parts`: JSON values, and models listed in `HASHED_FIELDS`."""
-    document = json.dumps([VERSION, *parts], sort_keys=True, default=_select_fields)
+    document = json.dumps([HASH_VERSION, *parts], sort_keys=True, default=_select_fields)
     return hashlib.sha256(document.encode()).hexdigest()[:16]
 
 

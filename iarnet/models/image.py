@@ -1,33 +1,36 @@
-"""Images: how they are named and made."""
+"""Image build requests and results."""
 
 import re
 
 from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Value
-from iarnet.models.component import Build
+from iarnet.models.component import BuildSpec
 
-_MADE_HERE = re.compile(r"(?:(?:index\.)?docker\.io/)?iarnet/[a-z0-9-]+:[0-9a-f]{16}")
+_LOCALLY_BUILT = re.compile(r"(?:(?:index\.)?docker\.io/)?iarnet/[a-z0-9-]+:[0-9a-f]{16}")
 
 
-def made_here(image: str) -> bool:
-    """Whether it is called as what a node builds is (`iarnet/{app}:{16 hex digits}`): then it holds an app's code."""
-    return _MADE_HERE.fullmatch(image) is not None
+def is_locally_built(image: str) -> bool:
+    """Return whether an image has the name of a node's build (`iarnet/{app}:{16 hex digits}`).
+
+    Such an image contains an application's code.
+    """
+    return _LOCALLY_BUILT.fullmatch(image) is not None
 
 
 class BuildRequest(Value):
-    """Build `component` of `app` from `tree` and tag it `image`, a name that its content decides."""
+    """A request to build a component from `tree` and tag it with the content-derived name `image`."""
 
     app: AppName
     component: ComponentName
     tree: str
     subdir: str = ""
-    build: Build
+    build: BuildSpec
     image: str
 
 
 class BuildResult(Value):
-    """`cached`: the image was there already. `log` holds the last lines of the output."""
+    """Result of a build. `cached` means that the image already existed; `log` holds the last output lines."""
 
     image: str
     digest: str

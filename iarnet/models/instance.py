@@ -1,18 +1,18 @@
-"""One running replica of a component on a provider."""
+"""Instances: running replicas of a component on a provider."""
 
 from typing import Literal, NamedTuple
 
 from pydantic import Field
 
-from iarnet.models.base import AppName, ComponentName, Time, Value
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Volume
-from iarnet.models.container import Container, File, HostName
+from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
 from iarnet.models.resources import Resources
 
 
 class PortBinding(Value):
-    """`host_port` is set when the port is published on the provider's host."""
+    """A container port. `host_port` is set if it is published on the provider's host."""
 
     port: int = Field(ge=1, le=65535)
     protocol: Literal["tcp", "udp"] = "tcp"
@@ -22,10 +22,9 @@ class PortBinding(Value):
 class InstanceSpec(Value):
     """Everything that a provider needs to run one replica.
 
-    `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the names under which its
-    neighbours on the network of the application find it, `hosts` those of its neighbours that it reaches through the
-    gateway: each with the slot of its address (`ServedPort`). `room`: how many instances of the application there may
-    be beside each other, itself among them.
+    `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
+    network. `gateway_hosts` maps the host names that it reaches through the gateway to their address index (see
+    `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -50,12 +49,12 @@ class InstanceSpec(Value):
     aliases: tuple[str, ...] = ()
     gateway_hosts: dict[HostName, int] = {}
     network_size: int = Field(default=0, ge=0)
-    files: tuple[File, ...] = ()
-    container: Container = Container()
+    files: tuple[ContainerFile, ...] = ()
+    container: ContainerOptions = ContainerOptions()
 
     @property
     def spec_hash(self) -> str:
-        """Return a hash that changes exactly when a running instance must be replaced.
+        """A hash that changes exactly when a running instance must be replaced.
 
         `name`, `revision`, `epoch`, `owner` and `network_size` identify the deployment, not the workload, and are
         excluded. So is `gateway_hosts`: a component added later is found by its alias, and a served one keeps its
@@ -63,8 +62,8 @@ class InstanceSpec(Value):
         """
         return compute_hash(self)
 
-    def is_done_by(self, instance: "Instance") -> bool:
-        """It is a job, and that one has carried it out: it is not to run again."""
+    def is_completed_by(self, instance: "Instance") -> bool:
+        """Return whether this is a job that the instance completed successfully, so it must not run again."""
         return self.kind == "job" and instance.state == "exited" and instance.exit_code == 0
 
 
@@ -72,7 +71,7 @@ InstanceState = Literal["pending", "created", "running", "exited", "lost", "remo
 
 
 class Instance(Value):
-    """What a provider says of an instance: `id` is the provider's own, `address` is where it listens inside."""
+    """An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address."""
 
     name: str
     app: AppName
@@ -89,69 +88,78 @@ class Instance(Value):
     ports: tuple[PortBinding, ...] = ()
     exit_code: int | None = None
     oom_killed: bool = False
-    started_at: Time | None = None
-    finished_at: Time | None = None
+    started_at: Timestamp | None = None
+    finished_at: Timestamp | None = None
     message: str = ""
 
     @property
-    def end(self) -> str:
-        """What has become of one that has ended, in words."""
+    def exit_description(self) -> str:
+        """A phrase that describes how the instance exited."""
         if self.oom_killed:
             return "ran out of memory and was killed"
-        if self.killed:
-            return f"was killed (exit code {self.exit_code}), as happens when memory runs out"
-        return f"ended with exit code {self.exit_code}"
+        if self.was_killed:
+            return f"was killed (exit code {self.exit_code}), possibly because it ran out of memory"
+        return f"exited with code {self.exit_code}"
 
     @property
-    def killed(self) -> bool:
-        """By SIGKILL (128 + 9). An engine may learn of an end before it learns that it was for memory."""
+    def was_killed(self) -> bool:
+        """Whether SIGKILL (128 + 9) ended the instance. An engine may report the exit before the OOM kill."""
         return self.oom_killed or self.exit_code == 137
 
     @property
-    def interrupted(self) -> bool:
-        """By somebody's SIGTERM or SIGKILL (128 + 15 or 9), as far as is known."""
+    def was_interrupted(self) -> bool:
+        """Whether an external SIGTERM or SIGKILL (128 + 15 or 9) ended the instance, as far as is known."""
         return self.exit_code in (137, 143) and not self.oom_killed
 
 
 class ProbeResult(Value):
-    """`detail` says what was tried and what came back, `running` whether there was anything to try, `broken` that the
-    answer was an error of the program's own (HTTP status 500)."""
+    """Result of one health probe.
+
+    Attributes:
+        detail: The probe and its response.
+        running: False if the instance was not running, so nothing was probed.
+        server_error: The application itself responded with an error (HTTP status 500).
+    """
 
     ready: bool
     detail: str = ""
     running: bool = True
-    broken: bool = False
+    server_error: bool = False
 
 
-class Printed(NamedTuple):
+class OutputChunk(NamedTuple):
+    """Bytes that a command wrote to stdout or stderr."""
+
     stream: Literal["stdout", "stderr"]
     data: bytes
 
 
-class Executed(Value):
-    """How a command ended; `output`: the last 256 KiB of what it printed, to whichever stream."""
+class ExecResult(Value):
+    """Result of a command. `output` holds the last 256 KiB of stdout and stderr combined."""
 
     exit_code: int
     output: str = Field(default="", examples=["No migrations to apply.\n"])
 
 
-class Listener(Value):
-    """A TCP socket on which an instance takes connections; of `loopback`, from nobody but itself."""
+class ListeningSocket(Value):
+    """A TCP socket that an instance listens on. `loopback` means that only the instance itself can connect."""
 
     port: int
     loopback: bool = False
 
 
 class LogQuery(Value):
-    """`since`: only lines from then on."""
+    """Options for reading logs. `since` excludes earlier lines."""
 
     tail: int = Field(default=200, ge=0, le=100_000)
     follow: bool = False
-    since: Time | None = None
+    since: Timestamp | None = None
 
 
 class LogLine(Value):
+    """One line of an instance's output."""
+
     instance: str
-    time: Time | None = None
+    time: Timestamp | None = None
     stream: Literal["stdout", "stderr"] = "stdout"
     text: str

@@ -1,16 +1,20 @@
-"""A claim on a provider's resources."""
+"""Leases on a provider's resources."""
 
 from typing import Literal
 
-from iarnet.models.base import Time, Value
+from iarnet.models.base import Timestamp, Value
 from iarnet.models.resources import Resources
 
-Place = tuple[int, str]
-"""A host port and its transport, `tcp` or `udp`: on a host each number is there once for either."""
+HostPort = tuple[int, str]
+"""A host port number and its transport, `tcp` or `udp`. Each transport has its own port space."""
 
 
 class Lease(Value):
-    """`reserved` counts until `expires_at` (judged when read); `active` counts until it is released."""
+    """Resources allocated to an instance.
+
+    A `reserved` lease counts until `expires_at`, which is evaluated on read. An `active` lease counts until it is
+    released.
+    """
 
     id: str
     provider_id: str
@@ -20,4 +24,4 @@ class Lease(Value):
     resources: Resources
     state: Literal["reserved", "active"]
     epoch: int = 0
-    expires_at: Time | None = None
+    expires_at: Timestamp | None = None

@@ -1,11 +1,11 @@
-"""Which component runs where, and why."""
+"""Placement decisions: which provider runs each component, and why."""
 
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.resources import Resources
 
 
-class Demand(Value):
-    """What placement is asked for: one component, with `pinned` when it must be on one provider."""
+class PlacementDemand(Value):
+    """Requirements for placing one component. `pinned` restricts it to a single provider."""
 
     component: ComponentName
     resources: Resources
@@ -17,33 +17,41 @@ class Demand(Value):
     pinned_because: str = ""
 
 
-class Score(Value):
-    """The sum of `parts` (scorer -> weighted value, 0 to 1 before weighting)."""
+class ProviderScore(Value):
+    """A provider's score. `total` is the sum of `parts`, which maps each scorer to its weighted value.
+
+    Values range from 0 to 1 before weighting.
+    """
 
     provider_id: str
     total: float
     parts: dict[str, float]
 
 
-class Rejection(Value):
+class ProviderRejection(Value):
+    """Why a filter excluded a provider."""
+
     provider_id: str
     filter: str
     reason: str
 
 
-class Assignment(Value):
-    """The choice for one component, with every score and every rejection behind it."""
+class ProviderAssignment(Value):
+    """The provider chosen for a component, with all scores and rejections."""
 
     component: ComponentName
     provider_id: str
-    scores: tuple[Score, ...] = ()
-    rejections: tuple[Rejection, ...] = ()
+    scores: tuple[ProviderScore, ...] = ()
+    rejections: tuple[ProviderRejection, ...] = ()
     reason: str = ""
 
 
 class Placement(Value):
-    assignments: tuple[Assignment, ...] = ()
+    """The provider assignments of all components, and the policy that produced them."""
+
+    assignments: tuple[ProviderAssignment, ...] = ()
     policy: str = "fit"
 
-    def provider_of(self, component: str) -> str | None:
+    def get_provider_id(self, component: str) -> str | None:
+        """Return the ID of the provider assigned to a component, or None."""
         return next((a.provider_id for a in self.assignments if a.component == component), None)

@@ -1,29 +1,30 @@
-"""The difference between desired and actual, as data."""
+"""Plans: the operations that turn the actual state into the desired state."""
 
 from typing import Literal
 
 from iarnet.models.base import AppName, Value
-from iarnet.models.edge import Condition
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
 from iarnet.models.traffic import ServedPort
 
-Cause = Literal[
-    "deploy", "heal", "scale", "migrate", "rollback", "retry", "fork", "recover", "stop", "start", "delete"
-]
+ChangeCause = Literal["deploy", "heal", "scale", "migrate", "rollback", "retry", "recover", "stop", "start", "delete"]
 OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
 
 
 class Operation(Value):
-    """One effect. It runs when every operation in `after` has ended well.
+    """One step of a plan. It runs once all operations in `after` have succeeded.
 
-    `build` makes an image; `pull` brings `image` to a provider that lacks it; `serve` has the gateway listen for
-    `serves` and lead to the instances `admits`, on a network with `room` for the instances of the app; `deploy`
-    creates or adopts an instance and waits until it is `until`; `ready` waits for one that is deployed already;
-    `commit` does nothing itself: all that comes stands before it, and what goes because of that behind it;
-    `remove` ends an instance, and with `hold` what it is asked meanwhile waits for its successor; `release` removes
-    what an app has on a provider besides instances: its network and, where `volumes` says so, its data.
+    - `build` builds an image.
+    - `pull` pulls or transfers `image` to a provider that lacks it.
+    - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
+      `network_size` instances.
+    - `deploy` creates or adopts an instance and waits for the condition `until`.
+    - `ready` waits for an instance that is already deployed.
+    - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
+    - `remove` removes an instance. With `hold`, its requests wait for the replacement.
+    - `release` removes the app's network from a provider, along with the volumes in `volumes`.
     """
 
     id: str
@@ -35,7 +36,7 @@ class Operation(Value):
     spec: InstanceSpec | None = None
     build: BuildRequest | None = None
     image: str = ""
-    until: Condition = "healthy"
+    until: DependencyCondition = "healthy"
     serves: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
     network_size: int = 0
@@ -45,8 +46,8 @@ class Operation(Value):
     reason: str = ""
 
 
-class Kept(Value):
-    """An instance that is already what it should be."""
+class KeptInstance(Value):
+    """An instance that already matches the desired state."""
 
     instance: str
     component: str
@@ -55,7 +56,10 @@ class Kept(Value):
 
 
 class IrreversibleEffect(Value):
-    """What an operation (or none: it is so already) leaves, and no plan takes back; `what` goes on after "left: "."""
+    """An effect that a rollback cannot undo.
+
+    `operation` is empty if the effect already exists. `description` is a phrase for the rollback report.
+    """
 
     operation: str = ""
     component: str
@@ -63,20 +67,24 @@ class IrreversibleEffect(Value):
 
 
 class Plan(Value):
-    """What `iarnet plan` prints and a change executes. `notes` are things a person should know before; `lasting` is
-    what would be left if it was undone; each of `batches` names operations that are attempted in one activity."""
+    """The operations of a change, as printed by `iarnet plan`.
+
+    `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
+    `batches` lists operations that run in a single activity.
+    """
 
     app: AppName
     revision: int
     previous_revision: int = 0
-    cause: Cause
+    cause: ChangeCause
     operations: tuple[Operation, ...] = ()
-    kept: tuple[Kept, ...] = ()
+    kept: tuple[KeptInstance, ...] = ()
     placement: Placement = Placement()
     notes: tuple[str, ...] = ()
     irreversible_effects: tuple[IrreversibleEffect, ...] = ()
     batches: tuple[tuple[str, ...], ...] = ()
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
+        """Whether the plan has no operations."""
         return not self.operations

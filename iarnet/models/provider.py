@@ -1,21 +1,21 @@
-"""Something that runs instances."""
+"""Providers: the backends that run instances."""
 
 from typing import Annotated, Literal
 
 from pydantic import BeforeValidator, Field
 
-from iarnet.models.base import Time, Value, number
+from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, Resources
 
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
 ProviderStatus = Literal["active", "unreachable", "draining"]
-EventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
+ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
 
-class Capabilities(Value):
-    """What a provider can do; what it can't is not asked of it. The gateway may open ports from `lowest_port` on."""
+class ProviderCapabilities(Value):
+    """The features that a provider supports. `lowest_port` is the lowest port that the gateway may bind."""
 
     volumes: bool = True
     publish_ports: bool = True
@@ -28,7 +28,7 @@ class Capabilities(Value):
 
 
 class ProviderInfo(Value):
-    """`home` is the node that can reach it; activities on it run on that node's queue."""
+    """Identity of a provider. `home` is the node that owns it; its activities run on that node's task queue."""
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
     name: str
@@ -39,19 +39,19 @@ class ProviderInfo(Value):
     home: str = ""
     architecture: str = "amd64"
     labels: dict[str, str] = {}
-    capabilities: Capabilities = Capabilities()
+    capabilities: ProviderCapabilities = ProviderCapabilities()
 
 
-def _numbers(value: object) -> object:
-    """Here and not at each field of `Resources`: placement makes thousands of those."""
-    return {key: number(one) for key, one in value.items()} if isinstance(value, dict) else value
+def _require_numbers(value: object) -> object:
+    """Validate numbers here rather than on each `Resources` field, because placement creates thousands of them."""
+    return {key: require_number(one) for key, one in value.items()} if isinstance(value, dict) else value
 
 
 class ProviderRegistration(Value):
-    """What a user gives to connect a provider. Credentials are names of stored secrets, never values.
+    """Connection details of a provider. Credentials are names of stored secrets, never values.
 
-    Docker: `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and secret `config.client_key`, or
-    `ssh://user@host` with secret `config.ssh_key`.
+    For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
+    `ssh://user@host` with the secret `ssh_key`.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$", examples=["rack-2"])
@@ -62,10 +62,12 @@ class ProviderRegistration(Value):
     config: dict[str, str] = {}
     secrets: dict[str, str] = {}
     labels: dict[str, str] = {}
-    limits: Annotated[Resources | None, BeforeValidator(_numbers)] = None
+    limits: Annotated[Resources | None, BeforeValidator(_require_numbers)] = None
 
 
 class ProviderHealth(Value):
+    """Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable."""
+
     reachable: bool
     latency_s: float = 0.0
     version: str = Field(default="", examples=["27.3.1"])
@@ -74,9 +76,9 @@ class ProviderHealth(Value):
 
 
 class ProviderState(Value):
-    """The last that was seen of a provider: what placement works on.
+    """The last observed state of a provider, which is the input to placement.
 
-    `reserved` is the sum of the leases on it, `ours` what our instances really use.
+    `reserved` is the sum of its leases. `managed_usage` is the measured usage of the instances that IARNet manages.
     """
 
     info: ProviderInfo
@@ -85,22 +87,22 @@ class ProviderState(Value):
     reserved: Resources = Resources()
     managed_usage: Resources = Resources()
     health: ProviderHealth
-    seen_at: Time
+    seen_at: Timestamp
 
 
 class ProviderEvent(Value):
-    """Something happened to an instance of ours, outside of any call of ours."""
+    """A state change of a managed instance, reported asynchronously by its provider."""
 
     provider_id: str
-    kind: EventKind
+    kind: ProviderEventKind
     instance: Instance
 
 
 class UsageSample(Value):
-    """`cpu_millis` over the time since the sample before; bytes as of now."""
+    """Resource usage of an instance. `cpu_millis` is averaged since the previous sample; byte values are current."""
 
     instance: str
-    time: Time
+    time: Timestamp
     cpu_millis: int = 0
     memory_bytes: int = 0
     network_rx_bytes: int = 0

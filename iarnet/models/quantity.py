@@ -1,4 +1,4 @@
-"""Amounts as people write them ("16Gi", "100MB", "250m") and as the code counts them."""
+"""Parsing and formatting of resource quantities such as "16Gi", "100MB" and "250m"."""
 
 import re
 from typing import Annotated
@@ -7,13 +7,17 @@ from pydantic import BeforeValidator
 
 _SIZE = re.compile(r"(\d+(?:\.\d+)?)\s*([kmgtp]?)(i?)b?", re.IGNORECASE | re.ASCII)
 _NUMBER = re.compile(r"(\d+(?:\.\d+)?)(m?)", re.ASCII)
-_LARGEST = 2**63 - 1
+_MAX_INT64 = 2**63 - 1
 
 
 def parse_size(value: object) -> int:
-    """Bytes. `Ki`, `Mi`, `Gi`, `Ti`, `Pi` are powers of 1024; `k`, `M`, `G`, `T`, `P` and `kB` … of 1000.
+    """Parse a size into bytes.
 
-    Raises ValueError.
+    `Ki`, `Mi`, `Gi`, `Ti` and `Pi` are powers of 1024. `k`, `M`, `G`, `T` and `P` are powers of 1000. A trailing `B`
+    is optional.
+
+    Raises:
+        ValueError: The value is malformed or too large.
     """
     match = _SIZE.fullmatch(str(value).strip())
     if isinstance(value, bool) or not match:
@@ -22,19 +26,23 @@ def parse_size(value: object) -> int:
     power = " kmgtp".index(match[2].lower()) if match[2] else 0
     if match[3] and not power:
         raise ValueError("must be a size such as 16Gi, 512Mi or 100MB")
-    return _bounded(float(match[1]) if "." in match[1] else int(match[1]), base**power)
+    return _scale(float(match[1]) if "." in match[1] else int(match[1]), base**power)
 
 
 def parse_millis(value: object) -> int:
-    """Thousandths of a core or device: "8" is 8000, "0.5" is 500, "250m" is 250. Raises ValueError."""
+    """Parse cores or devices into thousandths: "8" is 8000, "0.5" is 500 and "250m" is 250.
+
+    Raises:
+        ValueError: The value is malformed or too large.
+    """
     match = _NUMBER.fullmatch(str(value).strip())
     if isinstance(value, bool) or not match:
         raise ValueError("must be a number such as 8, 0.5 or 250m")
-    return _bounded(float(match[1]) if "." in match[1] else int(match[1]), 1 if match[2] else 1000)
+    return _scale(float(match[1]) if "." in match[1] else int(match[1]), 1 if match[2] else 1000)
 
 
 def format_size(size: int) -> str:
-    """The shortest exact form ("16Gi", "100M"), or one with two digits that is nearly right ("1.53Mi")."""
+    """Format bytes in the shortest exact form ("16Gi", "100M"), or rounded to two decimals ("1.53Mi")."""
     if size % 1024 and size % 1000 == 0 and size:
         power = max(p for p in range(1, 6) if size % 1000**p == 0)
         return f"{size // 1000**power}{'kMGTP'[power - 1]}"
@@ -45,22 +53,23 @@ def format_size(size: int) -> str:
 
 
 def format_millis(millis: int) -> str:
+    """Format thousandths as a decimal number: 500 is "0.5"."""
     return f"{millis / 1000:.3f}".rstrip("0").rstrip(".")
 
 
-def _bounded(amount: float, factor: int) -> int:
-    # 64 bits are asked before multiplying as floats: a row of 400 digits is a refusal, not an OverflowError.
-    if amount > _LARGEST // factor:
+def _scale(amount: float, factor: int) -> int:
+    # Check the 64-bit bound before multiplying, so that a 400-digit number raises ValueError, not OverflowError.
+    if amount > _MAX_INT64 // factor:
         raise ValueError("is too large")
     return round(amount * factor)
 
 
-def _millis(value: object) -> int:
+def _coerce_millis(value: object) -> int:
     return value if isinstance(value, int) and not isinstance(value, bool) else parse_millis(value)
 
 
 SizeBytes = Annotated[int, BeforeValidator(parse_size)]
-"""Bytes: a number, or text for `parse_size`."""
+"""A size in bytes, given as a number or as text for `parse_size`."""
 
-Millis = Annotated[int, BeforeValidator(_millis)]
-"""Thousandths: a whole number of them, or text for `parse_millis`."""
+Millis = Annotated[int, BeforeValidator(_coerce_millis)]
+"""Thousandths of a core or device, given as an integer or as text for `parse_millis`."""

@@ -1,64 +1,74 @@
-"""What is there against what is known: what carries our mark, what is wrong with it, and what is done about that."""
+"""Reconciliation: managed resources on a provider, their drift from the store, and corrective actions."""
 
 from typing import Literal
 
 from pydantic import Field
 
-from iarnet.models.base import Request, Value
+from iarnet.models.base import Value, WorkflowRequest
 from iarnet.models.instance import Instance
 
-BelongingKind = Literal["instance", "network", "volume", "gateway"]
+ManagedResourceKind = Literal["instance", "network", "volume", "gateway"]
 
 
-class Belonging(Value):
-    """Something on a provider that carries the mark of an owner.
+class ManagedResource(Value):
+    """A resource on a provider that carries an installation's owner label.
 
-    `id` is the provider's own; `name` what people call it: of an instance its name, of a volume
-    `{component}/{volume}`, of a gateway the provider that it stands beside. `astray`: it isn't where a deployment
-    would look for what has this name.
+    Attributes:
+        id: The provider's ID of the resource.
+        name: The instance name, `{component}/{volume}` for a volume, or the provider ID for a gateway.
+        misnamed: The resource does not have the name under which a deployment would look it up.
     """
 
-    kind: BelongingKind
+    kind: ManagedResourceKind
     id: str
     name: str
     app: str = ""
     component: str = ""
-    astray: bool = False
+    misnamed: bool = False
     instance: Instance | None = None
 
 
-FindingKind = Literal[
+DriftKind = Literal[
     "application", "instance", "endpoint", "service", "network", "volume", "gateway", "lease", "port", "secret"
 ]
-Action = Literal["remove", "adopt", "admit", "forget", "close", "heal", "stop", "keep", "wait"]
-Result = Literal["", "done", "left", "failed"]
+DriftAction = Literal["remove", "adopt", "admit", "forget", "close", "heal", "stop", "keep", "wait"]
+DriftOutcome = Literal["", "done", "left", "failed"]
 
 
-class Finding(Value):
-    """One thing that is not as it should be, and what is to be done about it.
+class DriftFinding(Value):
+    """A difference between a provider and the store, and the action that corrects it.
 
-    `remove` it from the provider; `adopt` it, as its row expects exactly it; `admit` it to its traffic; `forget` what
-    is recorded; `close` its addresses; `heal` or `stop` its application by a change; `keep` it, as it is data; `wait`
-    for the change that runs. `outcome` is "" when nothing was done; `failed` says why in `problem`; `left`: somebody
-    else is at it.
+    - `remove`: remove the resource from the provider.
+    - `adopt`: record the instance, which matches its stored spec.
+    - `admit`: route traffic to the instance.
+    - `forget`: delete the stored record.
+    - `close`: close the service's listeners.
+    - `heal`, `stop`: start a change that redeploys or stops the application.
+    - `keep`: leave the resource, because it holds data.
+    - `wait`: wait for the running change.
+
+    `outcome` is empty if no action was attempted, and `left` if it was skipped because the state changed or another
+    workflow is handling the resource. For `left` and `failed`, `problem` gives the reason.
     """
 
-    kind: FindingKind = Field(examples=["instance"])
+    kind: DriftKind = Field(examples=["instance"])
     name: str = Field(examples=["iarnet-shop-web-r1-0"])
     app: str = Field(default="", examples=["shop"])
-    id: str = Field(default="", description="the provider's own name for it")
-    action: Action = Field(examples=["remove"])
-    reason: str = Field(examples=["shop is gone"])
-    outcome: Result = ""
+    id: str = Field(default="", description="The provider's ID of the resource.")
+    action: DriftAction = Field(examples=["remove"])
+    reason: str = Field(examples=["shop was deleted"])
+    outcome: DriftOutcome = ""
     problem: str = ""
 
 
-class Reconciliation(Request):
-    """The input of `Reconcile`: compare one provider with the store, and put right what differs.
+class ReconcileRequest(WorkflowRequest):
+    """Input of `Reconcile`, which compares one provider with the store and corrects the drift.
 
-    `dry_run` only says what would be done. `remove_volumes`: also those of applications that are gone, with their
-    data. `looks`: how often to look, 10 s apart, while a change or a watch is still at something; with more than one
-    what the watches have been told already is left to them at first.
+    Attributes:
+        dry_run: Only report the actions.
+        remove_volumes: Also remove the volumes of deleted applications, including their data.
+        max_passes: Maximum number of passes, 10 s apart, while a change or watch is still busy. With more than one,
+            drift that a watch already knows of is initially left to that watch.
     """
 
     provider_id: str
@@ -67,10 +77,10 @@ class Reconciliation(Request):
     max_passes: int = Field(default=1, ge=1, le=100)
 
 
-class ProviderReport(Value):
-    """`problem`: why the provider could not be compared."""
+class ProviderDriftReport(Value):
+    """The drift found on one provider. `problem` is set if the provider could not be inspected."""
 
     provider_id: str = Field(examples=["local-docker"])
-    findings: tuple[Finding, ...] = ()
+    findings: tuple[DriftFinding, ...] = ()
     problem: str = ""
     hint: str = ""

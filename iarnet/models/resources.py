@@ -1,4 +1,4 @@
-"""Amounts of compute, in the units that the code uses everywhere."""
+"""Compute resources and provider capacity."""
 
 from pydantic import Field
 
@@ -20,7 +20,7 @@ class Resources(Value):
         return Resources(**{k: getattr(self, k) + getattr(other, k) for k in Resources.model_fields})
 
     def minus(self, other: "Resources") -> "Resources":
-        """The difference, never below zero."""
+        """Subtract `other`, clamping each resource at zero."""
         return Resources(**{k: max(0, getattr(self, k) - getattr(other, k)) for k in Resources.model_fields})
 
     def __mul__(self, n: int) -> "Resources":
@@ -28,7 +28,7 @@ class Resources(Value):
 
 
 class Capacity(Value):
-    """What a provider has, as measured: `total` = `used` + `available`."""
+    """The measured capacity of a provider: `total` = `used` + `available`."""
 
     total: Resources
     used: Resources

@@ -1,15 +1,16 @@
-"""Where an application's code comes from."""
+"""Git sources of applications, and their fetched snapshots."""
 
 from pydantic import Field
 
-from iarnet.models.base import AppName, Time, Value
+from iarnet.models.base import AppName, Timestamp, Value
 
 
 class GitSource(Value):
-    """A repository and what to take of it. `ref`: branch, tag or commit; empty means the default branch.
+    """A Git repository and the part of it to deploy.
 
-    `credential` names a stored secret (a token for https, a private key for ssh); it is never a value.
-    `subdir` restricts the application to a folder of the repository.
+    `ref` is a branch, tag or commit; empty selects the default branch. `credential` is the name of a stored secret (a
+    token for HTTPS, a private key for SSH), never the value. `subdir` restricts the application to a directory of the
+    repository.
     """
 
     url: str = Field(min_length=1, max_length=2048)
@@ -18,10 +19,11 @@ class GitSource(Value):
     subdir: str = ""
 
 
-class Source(Value):
-    """A snapshot: `commit` and `tree` are hex object names in the node's object store.
+class SourceSnapshot(Value):
+    """A fetched commit. `commit` and `tree` are hex object IDs in the node's Git object store.
 
-    `fetched_at` is when it was asked for last, so that the newest is what somebody wants, also after going back.
+    `fetched_at` is when it was last requested, so the newest snapshot is the wanted one even after a return to an
+    older commit.
     """
 
     app: AppName
@@ -30,9 +32,9 @@ class Source(Value):
     tree: str = Field(pattern=r"^[0-9a-f]{40}([0-9a-f]{24})?$")
     message: str = ""
     author: str = ""
-    fetched_at: Time
+    fetched_at: Timestamp
 
     @property
-    def part(self) -> str:
-        """What is the application, as Git writes it: the tree, or `tree:folder`. Its analysis has this name."""
+    def app_tree(self) -> str:
+        """The application's tree in Git notation, `tree` or `tree:subdir`. It is the key of the analysis."""
         return f"{self.tree}:{self.git.subdir}" if self.git.subdir else self.tree

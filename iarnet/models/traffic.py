@@ -1,37 +1,37 @@
-"""How traffic finds instances: services that stay, endpoints that come and go, routes between them."""
+"""Traffic routing: stable services, their changing endpoints, routes and traffic statistics."""
 
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
 
-from iarnet.models.base import NUMBER, AppName, ComponentName, Value
+from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
 
-Protocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
-HTTP_PROTOCOLS: tuple[Protocol, ...] = ("http", "grpc", "websocket")
-"""Requests can be told apart and led differently; of the others only connections can."""
+PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
+HTTP_PROTOCOLS: tuple[PortProtocol, ...] = ("http", "grpc", "websocket")
+"""Protocols that are routed per request. All others are routed per connection."""
 
-HostName = Annotated[str, StringConstraints(pattern=r"^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$")]
+DomainName = Annotated[str, StringConstraints(pattern=r"^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$")]
 
 
 class AppNetwork(Value):
-    """Where an app's instances on one provider are, `subnet` in CIDR form, and an `address` of the host for them."""
+    """An app's network on one provider: its `subnet` in CIDR notation, and the host's `address` in it."""
 
     address: str
     subnet: str
 
 
 class ServedPort(Value):
-    """A port of a component that others reach through the gateway; `host_port` for users of the provider's host.
+    """A component port that is reached through the gateway.
 
-    `slot` says at which of the app's addresses: all ports of a component are at the same. `health` is how the gateway
-    itself asks instances there whether they are well, None where it does not; `limits`, `ejection` and further
-    `names` are the component's.
+    `host_port` publishes it on the provider's host. `address_index` selects one of the app's gateway addresses; all
+    ports of a component share the same one. `health` is the gateway's active health check, if any. `limits`,
+    `ejection` and the additional host `names` come from the component.
     """
 
     component: ComponentName
     port: int = Field(ge=1, le=65535)
-    protocol: Protocol = "http"
+    protocol: PortProtocol = "http"
     host_port: int | None = Field(default=None, ge=1, le=65535)
     address_index: int = Field(default=0, ge=0)
     health: HealthCheck | None = None
@@ -41,12 +41,12 @@ class ServedPort(Value):
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:
-        """What it is on the wire."""
+        """The transport protocol of the port."""
         return "udp" if self.protocol == "udp" else "tcp"
 
 
 class Service(ServedPort):
-    """A served port where it is: `address` stays while instances come and go, and is for the app's `subnet` alone."""
+    """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet`."""
 
     app: AppName
     provider_id: str
@@ -55,6 +55,7 @@ class Service(ServedPort):
 
     @property
     def name(self) -> str:
+        """The service's key on its provider: `{app}/{component}/{port}/{transport}`."""
         return f"{self.app}/{self.component}/{self.port}/{self.transport}"
 
 
@@ -62,10 +63,11 @@ EndpointState = Literal["active", "suspended", "draining", "held"]
 
 
 class Endpoint(Value):
-    """An instance behind the services of its component. Only `active` ones get new requests.
+    """An instance behind the services of its component. Only `active` endpoints receive new requests.
 
-    `suspended`: it died or hangs, and is being mended; `draining`: requests end, none begin; `held`: it has stopped
-    to make room for its successor, and new requests wait for that. `revision` is None for a server outside.
+    `suspended`: the instance exited or is unhealthy and is being restarted. `draining`: in-flight requests are
+    finishing. `held`: it was stopped before its replacement starts, and new requests wait for the replacement.
+    `revision` is null for an external server.
     """
 
     app: AppName
@@ -78,35 +80,36 @@ class Endpoint(Value):
     state: EndpointState = "active"
 
 
-class Backend(Value):
-    """Where a route leads: a component of the same app, or only its instances of one `revision`.
+class RouteBackend(Value):
+    """The target of a route: a component of the same app, optionally restricted to one `revision`.
 
-    `port` 0 is the component's first; `weight` is the share among the route's backends.
+    `port` 0 selects the component's first port. `weight` is relative to the route's other backends.
     """
 
     component: ComponentName
-    port: Annotated[int, Field(ge=0, le=65535), NUMBER] = 0
-    revision: Annotated[int, Field(ge=1), NUMBER] | None = None
-    weight: Annotated[int, Field(ge=0, le=10_000), NUMBER] = 100
+    port: Annotated[int, Field(ge=0, le=65535), STRICT_NUMBER] = 0
+    revision: Annotated[int, Field(ge=1), STRICT_NUMBER] | None = None
+    weight: Annotated[int, Field(ge=0, le=10_000), STRICT_NUMBER] = 100
 
 
 class Route(Value):
-    """Requests to `component` that match everything given here go to `to` instead. HTTP and gRPC only.
+    """A rule that sends matching HTTP or gRPC requests for `component` to the backends in `to`.
 
-    `path` is a prefix, headers and cookies match exactly, `port` 0 is the component's first. Of several routes that
-    match, the one with more conditions wins, then the longer path. `timeout_s` None: no limit. A request that has
-    reached nobody is sent again `retries` times; None: until a successor is there, for about 30 s.
+    All conditions must match. `path` is a prefix; headers and cookies match exactly; `port` 0 selects the component's
+    first port. If several routes match, the one with more conditions wins, then the one with the longer path. A null
+    `timeout_s` means no timeout. A request that reached no instance is retried `retries` times; null retries for
+    about 30 s, until a replacement is ready.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
     app: AppName
     component: ComponentName
     port: int = Field(default=0, ge=0, le=65535)
-    hosts: tuple[HostName, ...] = ()
+    hosts: tuple[DomainName, ...] = ()
     path: str = Field(default="/", pattern=r"^/[^\s?#]*$", max_length=2000)
     headers: dict[str, str] = {}
     cookies: dict[str, str] = {}
-    to: tuple[Backend, ...] = Field(min_length=1, max_length=20)
+    to: tuple[RouteBackend, ...] = Field(min_length=1, max_length=20)
     mirror: ComponentName | None = None
     timeout_s: float | None = Field(default=None, gt=0)
     retries: int | None = Field(default=None, ge=0, le=10)
@@ -116,8 +119,10 @@ class Route(Value):
 
 
 class EndpointLoad(Value):
-    """What an endpoint is doing now, as the gateway counts it. `ejected`: it has failed too often, and gets nothing
-    for a while."""
+    """Current load of an endpoint, as counted by the gateway.
+
+    `ejected` means that outlier detection has temporarily removed it from load balancing.
+    """
 
     instance: str
     connections: int = 0
@@ -128,9 +133,12 @@ class EndpointLoad(Value):
     ejected: bool = False
 
 
-class Breaker(Value):
-    """Which limits of a service are reached now (`full`), and how many requests and connections have been turned away
-    because of them; that begins at 0 with the next Envoy."""
+class CircuitBreakerStatus(Value):
+    """Circuit breaker state of a service.
+
+    `full` lists the limits that are currently reached. `refused_total` counts rejected requests and connections, and
+    resets when Envoy restarts.
+    """
 
     service: str
     full: tuple[Literal["connections", "pending", "requests", "retries"], ...] = ()
@@ -138,9 +146,9 @@ class Breaker(Value):
 
 
 class RecentTraffic(Value):
-    """What has gone through in the last `over_s` seconds, and how long the answers took: None when there was none.
+    """Traffic rates and latencies over the last `over_s` seconds. Latencies are null without responses.
 
-    A TCP connection counts as a request, and takes no time. `error_share` is between 0 and 1.
+    A TCP connection counts as one request and has no latency. `error_share` ranges from 0 to 1.
     """
 
     over_s: float = Field(gt=0)
@@ -155,14 +163,13 @@ class RecentTraffic(Value):
 
 
 class ServiceTraffic(Value):
-    """What has gone through the gateway to a component, or by one `route` that was added to it; "" is all together.
+    """Gateway traffic to a component, in total or, if `route` is set, for one custom route.
 
-    Counts rise while Envoy runs, and begin at 0 with the next one. `requests`: those that were answered, by `2xx` and
-    so on, and as `tcp` connections, of which no more is known. Errors are answers of 500 and more, the gateway's own
-    among them, and connections for which nobody was there. `received_bytes` is what the component was sent;
-    `connections` lead to its instances. Neither is known of a route. `durations` maps seconds to how many of the
-    `durations_total` answers took less, `durations_s` is the time that all took together. `recent` is None while too
-    little has been seen.
+    Counters reset when Envoy restarts. `requests` counts responses by status class (such as `2xx`) and TCP
+    connections under `tcp`. Errors are 5xx responses, including the gateway's own, and connections that reached no
+    instance. `received_bytes` is the data sent to the component, and `connections` counts connections to its
+    instances; neither is available per route. `durations` is a cumulative histogram of `durations_total` responses,
+    keyed by the upper bound in seconds, and `durations_s` is the sum. `recent` is null until enough samples exist.
     """
 
     app: AppName
@@ -181,4 +188,5 @@ class ServiceTraffic(Value):
 
     @property
     def requests_total(self) -> int:
+        """The number of responses and TCP connections."""
         return sum(self.requests.values())

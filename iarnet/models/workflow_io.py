@@ -1,38 +1,43 @@
-"""What workflows take and return."""
+"""Inputs and results of workflows."""
 
 from typing import Literal
 
 from pydantic import Field
 
-from iarnet.models.base import AppName, Request, Time, Value
-from iarnet.models.plan import Cause
+from iarnet.models.base import AppName, Value, WorkflowRequest
+from iarnet.models.deployment import DeploymentStatus
+from iarnet.models.plan import ChangeCause
 from iarnet.models.source import GitSource
 
-OnFailure = Literal["rollback", "hold", "auto"]
+FailurePolicy = Literal["rollback", "hold", "auto"]
 
 
-class ImportRequest(Request):
-    """Without `git`, the source that the app has is fetched again."""
+class ImportRequest(WorkflowRequest):
+    """Input of `ImportApp`. Without `git`, the app's current source is fetched again."""
 
     app: AppName
     git: GitSource | None = None
 
 
 class ImportResult(Value):
+    """Result of `ImportApp`: the imported commit, and whether it differs from the previous import."""
+
     app: AppName
     commit: str
     tree: str
     changed: bool
 
 
-class AnalyzeRequest(Request):
-    """Without `commit`, the newest that was imported."""
+class AnalyzeRequest(WorkflowRequest):
+    """Input of `AnalyzeApp`. Without `commit`, the most recent import is analyzed."""
 
     app: AppName
     commit: str = ""
 
 
 class AnalyzeResult(Value):
+    """Summary of an analysis. `cached` means that a stored result was reused."""
+
     app: AppName
     commit: str = ""
     tree: str
@@ -42,8 +47,11 @@ class AnalyzeResult(Value):
     cached: bool
 
 
-class SelectRequest(Request):
-    """Where would these run? `reserve` holds the room for 60 s; without it nothing is written."""
+class SelectProvidersRequest(WorkflowRequest):
+    """Input of `SelectProviders`, which chooses providers for components.
+
+    `reserve` reserves the capacity for 60 s. Without it, nothing is written.
+    """
 
     app: AppName
     components: tuple[str, ...] = ()
@@ -51,93 +59,34 @@ class SelectRequest(Request):
     n: int = Field(default=1, ge=1)
 
 
-class ChangeRequest(Request):
-    """The input of `DeployApp`, `StopApp` and `DeleteApp`.
+class ChangeRequest(WorkflowRequest):
+    """Input of `DeployApp`, `StopApp` and `DeleteApp`.
 
-    `revision`: go to that one (rollback) instead of making a new one; with `settings` or `secrets`, to one that
-    differs from it in these alone (scale). `fetch`: look for a new commit first.
-    `components`: only these, and what they depend on. `settings`, `secrets` and `observed` are merged into the app's
-    own.
-    `on_failure` `auto` means `rollback` when an old revision runs, else `hold`.
+    `revision` deploys an existing revision (rollback) instead of creating one. Combined with `settings` or `secrets`,
+    it deploys a copy that differs only in those overrides (scale). `fetch` checks for a new commit first.
+    `components` restricts the deployment to these components and their dependencies. `settings`, `secrets` and
+    `observed` are merged into the app's overrides. The `on_failure` policy `auto` means `rollback` if an older
+    revision is running, and `hold` otherwise.
     """
 
     app: AppName
     git: GitSource | None = None
-    cause: Cause = "deploy"
+    cause: ChangeCause = "deploy"
     fetch: bool = True
     revision: int | None = None
     components: tuple[str, ...] = ()
     settings: dict[str, str] = {}
     secrets: dict[str, str] = {}
     observed: dict[str, str] = {}
-    on_failure: OnFailure = "auto"
+    on_failure: FailurePolicy = "auto"
     avoid_providers: tuple[str, ...] = ()
     keep_data: bool = True
     request_id: str = ""
 
 
-ComponentPhase = Literal[
-    "waiting",
-    "building",
-    "pulling",
-    "starting",
-    "healthy",
-    "completed",
-    "kept",
-    "failed",
-    "removing",
-    "removed",
-    "rolled-back",
-]
-
-
-class ComponentProgress(Value):
-    """`output`: the last line of a build that goes on; only the API knows it."""
-
-    component: str
-    phase: ComponentPhase
-    detail: str = ""
-    output: str = ""
-    provider_id: str = ""
-    instance: str = ""
-
-
-class Failure(Value):
-    """Why a change failed: `code` is stable, `where` names the thing concerned (a file and line, a key), `log` holds
-    the last lines of the instance that failed, `observed` the settings that fit what was seen
-    instead, `rollback_leftovers`
-    what is left of a change that was undone."""
-
-    code: str
-    message: str
-    hint: str = ""
-    where: str = ""
-    component: str = ""
-    log: tuple[str, ...] = ()
-    observed: dict[str, str] = {}
-    rollback_leftovers: tuple[str, ...] = ()
-
-
-DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "cancelled"]
-
-
-class Progress(Value):
-    """The answer to the query `progress`, and what the web UI shows as the run's details.
-
-    `rollback_leftovers`: what is left of a change that was undone, failed or cancelled.
-    """
-
-    app: AppName
-    deployment_id: str = ""
-    revision: int = 0
-    status: DeploymentStatus = "running"
-    step: str = ""
-    components: tuple[ComponentProgress, ...] = ()
-    failure: Failure | None = None
-    rollback_leftovers: tuple[str, ...] = ()
-
-
 class ChangeResult(Value):
+    """Result of a deployment, stop or deletion. `addresses` holds the published addresses of the components."""
+
     app: AppName
     deployment_id: str
     revision: int
@@ -147,58 +96,22 @@ class ChangeResult(Value):
     notes: tuple[str, ...] = ()
 
 
-class Deployment(Value):
-    """One execution of a plan. `id` is `{app}.{number}`; `node` is where sources are read and images built; `trace`
-    is the ID of its trace, where traces are kept (`telemetry.endpoint`)."""
-
-    id: str
-    app: AppName
-    number: int
-    epoch: int
-    cause: Cause
-    workflow_id: str
-    run_id: str
-    node: str = ""
-    status: DeploymentStatus = "running"
-    revision: int = 0
-    previous_revision: int = 0
-    progress: Progress | None = None
-    failure: Failure | None = None
-    started_at: Time
-    finished_at: Time | None = None
-    trace: str = ""
-
-
-class BeginInput(Value):
-    """The start of a change, in the store: a fresh epoch for the app. `request` is kept for whoever tries it
-    again."""
-
-    app: AppName
-    cause: Cause
-    workflow_id: str
-    run_id: str
-    node: str = ""
-    git: GitSource | None = None
-    trace: str = ""
-    request: ChangeRequest | None = None
-
-
-class Started(Value):
-    """The answer to whoever started a workflow."""
+class StartedWorkflow(Value):
+    """Reference to a workflow run that was started."""
 
     workflow_id: str
     run_id: str
     url: str = ""
 
 
-class RestartRequest(Request):
-    """Restart in place; without `component`, every one of the app."""
+class RestartRequest(WorkflowRequest):
+    """A request to restart one component in place, or all components if `component` is empty."""
 
     component: str = ""
 
 
 class ReplayReport(Value):
-    """Whether today's code takes the decisions that a recorded run took; `difference` says where it would not."""
+    """Result of replaying a workflow history against the current code. `difference` describes any mismatch."""
 
     workflow_id: str = Field(examples=["change.shop"])
     run_id: str

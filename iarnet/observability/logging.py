@@ -1,54 +1,53 @@
-"""Logs: one JSON object a line, ours and those of the libraries alike, in files that rotate."""
+"""The node's own logging: one JSON object per line for IARNet and its libraries, with file rotation."""
 
 import gzip
 import logging
-import os
 import re
 import shutil
 import sys
 import time
 from collections.abc import Callable
 from datetime import UTC, datetime
-from io import FileIO
+from logging.handlers import RotatingFileHandler
 from pathlib import Path
 from typing import Any
 
 import structlog
 from structlog.typing import EventDict, Processor, WrappedLogger
 
-from iarnet.config.sections import Logging, Rotation
+from iarnet.config.sections import LoggingSettings, LogRotationSettings
 
-Redact = Callable[[str], str]
+RedactSecrets = Callable[[str], str]
 
 _LIBRARIES = ("uvicorn", "uvicorn.error", "uvicorn.access", "temporalio", "asyncio")
-_CHATTY = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git", "sqlalchemy.engine", "aiosqlite")
-_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
+_VERBOSE_LIBRARIES = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git", "sqlalchemy.engine", "aiosqlite")
+_QUERY_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
 
 
-def configure(settings: Logging, redact: Redact | None = None) -> None:
-    """Log as `settings` say, structlog and the standard library into one place; may be called again.
+def configure_logging(settings: LoggingSettings, redact: RedactSecrets | None = None) -> None:
+    """Send structlog and standard library logs to the configured output. Calling it again reconfigures them.
 
-    `redact` is applied to every text. A token in a query string is never written. uvicorn has to be run with
-    `log_config=None`, or it puts its own handlers back.
+    `redact` is applied to every string, and tokens in query strings are always masked. Run uvicorn with
+    `log_config=None`, or it reinstalls its own handlers.
     """
-    handler = _handler(settings)
-    handler.setFormatter(_formatter(settings, handler, redact))
+    handler = _create_handler(settings)
+    handler.setFormatter(_create_formatter(settings, handler, redact))
     root = logging.getLogger()
-    for old in [h for h in root.handlers if getattr(h, "of_iarnet", False)]:
+    for old in [h for h in root.handlers if getattr(h, "installed_by_iarnet", False)]:
         root.removeHandler(old)
         old.close()
-    handler.of_iarnet = True  # type: ignore[attr-defined]
+    handler.installed_by_iarnet = True  # type: ignore[attr-defined]
     root.addHandler(handler)
     root.setLevel(settings.level.upper())
     for name in _LIBRARIES:
         logging.getLogger(name).handlers.clear()
         logging.getLogger(name).propagate = True
-    for name in _CHATTY:
+    for name in _VERBOSE_LIBRARIES:
         logging.getLogger(name).setLevel(logging.DEBUG if settings.level == "debug" else logging.WARNING)
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,
-            *_shared(),
+            *_shared_processors(),
             structlog.stdlib.ProcessorFormatter.wrap_for_formatter,
         ],
         logger_factory=structlog.stdlib.LoggerFactory(),
@@ -56,64 +55,50 @@ def configure(settings: Logging, redact: Redact | None = None) -> None:
     )
 
 
-class RotatingFile(logging.Handler):
-    """Writes to `path`; when it has reached its size it becomes `{stem}-{UTC time}{suffix}`, compressed if wanted.
+class RotatingLogFileHandler(RotatingFileHandler):
+    """Size-based log rotation with timestamped, optionally compressed backups. All files have mode 0600.
 
-    Backups beyond `maxBackups`, and those older than `maxAge` days, are deleted at start and at each rotation.
+    A backup is named `{stem}-{UTC time}{suffix}`. Backups beyond `maxBackups` or older than `maxAge` days are deleted
+    at startup and after each rotation.
     """
 
-    def __init__(self, path: Path, rotation: Rotation, clock: Callable[[], float] = time.time) -> None:
-        super().__init__()
+    def __init__(self, path: Path, rotation: LogRotationSettings, clock: Callable[[], float] = time.time) -> None:
         self._path = path
         self._rotation = rotation
         self._clock = clock
         path.parent.mkdir(parents=True, exist_ok=True)
-        self._file = self._open()
+        path.touch(mode=0o600)
+        # A backup count of 1 only enables rotation: `namer` returns a new name each time, so nothing is overwritten.
+        # The base class already rotates when a record would reach `maxBytes` exactly.
+        super().__init__(
+            path, maxBytes=rotation.max_size_bytes + 1, backupCount=1, encoding="utf-8", errors="backslashreplace"
+        )
+        self.namer = self._name_backup
+        self.rotator = self._rotate
         self._prune()
 
-    def emit(self, record: logging.LogRecord) -> None:
-        try:
-            line = (self.format(record) + "\n").encode("utf-8", "backslashreplace")
-            size = self._file.tell()
-            if size and size + len(line) > self._rotation.max_size_bytes:
-                self._rotate()
-            self._file.write(line)
-        except Exception:
-            self.handleError(record)
-
-    def close(self) -> None:
-        self.acquire()
-        try:
-            self._file.close()
-        finally:
-            self.release()
-            super().close()
-
-    def backups(self) -> list[Path]:
-        """Oldest first."""
+    def list_backups(self) -> list[Path]:
+        """Return the rotated files, oldest first."""
         return sorted(self._path.parent.glob(f"{self._path.stem}-*Z*{self._path.suffix}*"))
 
-    def _open(self) -> FileIO:
-        file = FileIO(os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "ab")
-        file.seek(0, os.SEEK_END)
-        return file
+    def _name_backup(self, _default_name: str) -> str:
+        stamp = datetime.fromtimestamp(self._clock(), UTC).strftime("%Y%m%dT%H%M%S.%fZ")
+        taken = sum(f"-{stamp}" in p.name for p in self.list_backups())
+        return str(self._path.with_name(f"{self._path.stem}-{stamp}{taken:03d}{self._path.suffix}"))
 
-    def _rotate(self) -> None:
-        self._file.close()
-        backup = self._backup_name()
-        self._path.rename(backup)
-        self._file = self._open()
+    def _rotate(self, source: str, destination: str) -> None:
+        Path(source).touch(mode=0o600)  # in case it was deleted while open
+        # Older Python 3.11 releases also rotate an empty file if a single record exceeds the size limit.
+        if not Path(source).stat().st_size:
+            return
+        backup = Path(source).rename(destination)
+        Path(source).touch(mode=0o600)
         if self._rotation.compress:
             _compress(backup)
         self._prune()
 
-    def _backup_name(self) -> Path:
-        stamp = datetime.fromtimestamp(self._clock(), UTC).strftime("%Y%m%dT%H%M%S.%fZ")
-        taken = sum(f"-{stamp}" in p.name for p in self.backups())
-        return self._path.with_name(f"{self._path.stem}-{stamp}{taken:03d}{self._path.suffix}")
-
     def _prune(self) -> None:
-        backups = self.backups()
+        backups = self.list_backups()
         surplus = backups[: -self._rotation.max_backups] if self._rotation.max_backups else []
         oldest = self._clock() - self._rotation.max_age_days * 86400
         aged = [p for p in backups if p.stat().st_mtime < oldest] if self._rotation.max_age_days else []
@@ -122,21 +107,23 @@ class RotatingFile(logging.Handler):
 
 
 def _compress(path: Path) -> None:
-    packed = path.with_name(path.name + ".gz")
-    with path.open("rb") as source, gzip.open(packed, "wb") as target:
+    compressed = path.with_name(path.name + ".gz")
+    with path.open("rb") as source, gzip.open(compressed, "wb") as target:
         shutil.copyfileobj(source, target)
-    packed.chmod(0o600)
-    shutil.copystat(path, packed)
+    compressed.chmod(0o600)
+    shutil.copystat(path, compressed)
     path.unlink()
 
 
-def _handler(settings: Logging) -> logging.Handler:
+def _create_handler(settings: LoggingSettings) -> logging.Handler:
     if settings.output in ("stdout", "stderr"):
         return logging.StreamHandler(sys.stdout if settings.output == "stdout" else sys.stderr)
-    return RotatingFile(Path(settings.output).expanduser(), settings.rotation)
+    return RotatingLogFileHandler(Path(settings.output).expanduser(), settings.rotation)
 
 
-def _formatter(settings: Logging, handler: logging.Handler, redact: Redact | None) -> logging.Formatter:
+def _create_formatter(
+    settings: LoggingSettings, handler: logging.Handler, redact: RedactSecrets | None
+) -> logging.Formatter:
     stream = getattr(handler, "stream", None)
     colors = bool(stream and stream.isatty())
     renderer: Processor = (
@@ -146,19 +133,19 @@ def _formatter(settings: Logging, handler: logging.Handler, redact: Redact | Non
     )
     return structlog.stdlib.ProcessorFormatter(
         foreign_pre_chain=[
-            *_shared(),
+            *_shared_processors(),
             structlog.stdlib.ExtraAdder(allow=("temporal_workflow", "temporal_activity")),
         ],
         processors=[
             structlog.stdlib.ProcessorFormatter.remove_processors_meta,
             structlog.processors.format_exc_info,
-            _Clean(redact),
+            _Sanitizer(redact),
             renderer,
         ],
     )
 
 
-def _shared() -> list[Processor]:
+def _shared_processors() -> list[Processor]:
     return [
         structlog.contextvars.merge_contextvars,
         structlog.stdlib.add_logger_name,
@@ -169,21 +156,21 @@ def _shared() -> list[Processor]:
     ]
 
 
-class _Clean:
-    """No secret leaves in a log line, and each begins with when, how bad and what."""
+class _Sanitizer:
+    """Processor that redacts secrets and puts the time, level and event first."""
 
-    def __init__(self, redact: Redact | None) -> None:
+    def __init__(self, redact: RedactSecrets | None) -> None:
         self._redact = redact or (lambda text: text)
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
         first = {key: event[key] for key in ("time", "level", "event") if key in event}
-        return {key: self._clean(value) for key, value in {**first, **event}.items()}
+        return {key: self._sanitize(value) for key, value in {**first, **event}.items()}
 
-    def _clean(self, value: Any) -> Any:
+    def _sanitize(self, value: Any) -> Any:
         if isinstance(value, str):
-            return _TOKEN.sub(r"\1***", self._redact(value))
+            return _QUERY_TOKEN.sub(r"\1***", self._redact(value))
         if isinstance(value, dict):
-            return {k: self._clean(v) for k, v in value.items()}
+            return {k: self._sanitize(v) for k, v in value.items()}
         if isinstance(value, (list, tuple)):
-            return [self._clean(v) for v in value]
-        return value if value is None or isinstance(value, (bool, int, float)) else self._clean(repr(value))
+            return [self._sanitize(v) for v in value]
+        return value if value is None or isinstance(value, (bool, int, float)) else self._sanitize(repr(value))

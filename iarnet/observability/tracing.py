@@ -1,4 +1,4 @@
-"""Spans: which part of a change takes how long. Nothing is loaded or noted unless a process has a tracer."""
+"""Tracing facade. Without a tracer, every function is a no-op and OpenTelemetry is not imported."""
 
 import functools
 from collections.abc import Callable, Mapping
@@ -9,64 +9,74 @@ T = TypeVar("T")
 
 
 class Tracer(Protocol):
-    def request(self, method: str, path: str, headers: Mapping[str, str]) -> AbstractContextManager[object]:
-        """A span that goes on with the trace that the headers name (W3C Trace Context), or begins one."""
+    """The tracing backend."""
+
+    def start_request_span(
+        self, method: str, path: str, headers: Mapping[str, str]
+    ) -> AbstractContextManager[object]:
+        """Start a server span that continues the trace in the headers (W3C Trace Context) or begins a new one."""
         ...
 
-    def span(self, name: str, attributes: Mapping[str, str]) -> AbstractContextManager[object]: ...
+    def start_span(self, name: str, attributes: Mapping[str, str]) -> AbstractContextManager[object]:
+        """Start a child span of the current trace."""
 
-    def trace_id(self) -> str:
-        """Of the trace that is going on, 32 hexadecimal digits; empty outside of one."""
+    def get_trace_id(self) -> str:
+        """Return the current trace ID as 32 hex digits, or an empty string outside a trace."""
         ...
 
 
-# State of the module, as with `faults`: a span is in the middle of everything, and its name is all that it needs.
+# Module state, so that a span anywhere in the code needs nothing but its name.
 _tracer: Tracer | None = None
 
 
-def use(tracer: Tracer | None) -> None:
-    """From now on in this process."""
+def set_tracer(tracer: Tracer | None) -> None:
+    """Set the tracer of this process. None disables tracing."""
     global _tracer
     _tracer = tracer
 
 
-def request(method: str, path: str, headers: Mapping[str, str]) -> AbstractContextManager[object]:
-    return _tracer.request(method, path, headers) if _tracer else nullcontext()
+def start_request_span(method: str, path: str, headers: Mapping[str, str]) -> AbstractContextManager[object]:
+    """Return a context manager for the span of an incoming HTTP request."""
+    return _tracer.start_request_span(method, path, headers) if _tracer else nullcontext()
 
 
-def span(name: str, **attributes: str) -> AbstractContextManager[object]:
-    """A part of the trace that is going on; outside of one it is not noted."""
-    return _tracer.span(name, attributes) if _tracer else nullcontext()
+def start_span(name: str, **attributes: str) -> AbstractContextManager[object]:
+    """Return a context manager for a child span. Outside a trace, the span is not recorded."""
+    return _tracer.start_span(name, attributes) if _tracer else nullcontext()
 
 
-def trace_id() -> str:
-    return _tracer.trace_id() if _tracer else ""
+def get_trace_id() -> str:
+    """Return the current trace ID, or an empty string outside a trace."""
+    return _tracer.get_trace_id() if _tracer else ""
 
 
-def traced(kind: str, *methods: str) -> Callable[[type[T]], type[T]]:
-    """A class whose asynchronous `methods` are spans `kind.method`, with what they are about: the first argument."""
+def trace_methods(kind: str, *methods: str) -> Callable[[type[T]], type[T]]:
+    """Return a class decorator that wraps async methods in spans named `{kind}.{method}`.
+
+    Each span records the name of the method's first argument.
+    """
 
     def decorate(cls: type[T]) -> type[T]:
         for method in methods:
-            setattr(cls, method, _spanning(f"{kind}.{method.strip('_')}", getattr(cls, method)))
+            setattr(cls, method, _wrap_in_span(f"{kind}.{method.strip('_')}", getattr(cls, method)))
         return cls
 
     return decorate
 
 
-def _spanning(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
+def _wrap_in_span(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(method)
-    async def spanning(self: Any, *args: Any, **given: Any) -> Any:
+    async def wrapper(self: Any, *args: Any, **kwargs: Any) -> Any:
         if _tracer is None:
-            return await method(self, *args, **given)
-        with _tracer.span(name, _about(self, *args)):
-            return await method(self, *args, **given)
+            return await method(self, *args, **kwargs)
+        with _tracer.start_span(name, _span_attributes(self, *args)):
+            return await method(self, *args, **kwargs)
 
-    return spanning
+    return wrapper
 
 
-def _about(owner: Any, first: Any = None, *_: Any) -> dict[str, str]:
-    """What has a name or is one; of a repository's address nothing is told."""
-    about = first if isinstance(first, str) else getattr(first, "name", getattr(first, "image", ""))
+def _span_attributes(owner: Any, first: Any = None, *_: Any) -> dict[str, str]:
+    """Return span attributes for a call's subject and provider. Repository URLs are never included."""
+    subject = first if isinstance(first, str) else getattr(first, "name", getattr(first, "image", ""))
     provider = getattr(getattr(owner, "info", None), "id", "")
-    return {key: text for key, text in (("iarnet.about", about), ("iarnet.provider", provider)) if text}
+    return {key: text for key, text in (("iarnet.about", subject), ("iarnet.provider", provider)) if text}

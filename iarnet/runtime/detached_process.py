@@ -1,4 +1,4 @@
-"""Programs that outlive the node which has started them."""
+"""Finding and waiting for processes that outlive the node that started them."""
 
 import asyncio
 import os
@@ -6,34 +6,37 @@ from contextlib import suppress
 
 import psutil
 
-_LOOK_S = 0.2
+_POLL_INTERVAL_S = 0.2
 
 
-def started_with(argument: str) -> psutil.Process | None:
-    """The one that was started with this argument, among others. A node may have died before it wrote down which."""
+def find_process_by_argument(argument: str) -> psutil.Process | None:
+    """Return a process whose command line contains this argument, or None.
+
+    This finds a child whose node crashed before recording its PID.
+    """
     for process in psutil.process_iter(["cmdline"]):
         if argument in (process.info["cmdline"] or ()):
             return process
     return None
 
 
-async def until_ended(pid: int, within_s: float) -> None:
-    """Return as soon as the process has ended, whoever started it, and after `within_s` at the latest.
+async def wait_for_process_exit(pid: int, timeout_s: float) -> None:
+    """Wait up to `timeout_s` seconds for a process to exit. It need not be a child process.
 
-    On Linux the kernel tells, so that waiting costs nothing; elsewhere this returns early, to have somebody look.
+    On Linux this waits on a pidfd. Elsewhere it returns after a short sleep, so the caller must check and call again.
     """
     try:
-        watched = os.pidfd_open(pid)
+        pidfd = os.pidfd_open(pid)
     except ProcessLookupError:
         return
     except (AttributeError, OSError):
-        await asyncio.sleep(min(within_s, _LOOK_S))
+        await asyncio.sleep(min(timeout_s, _POLL_INTERVAL_S))
         return
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
-    loop.add_reader(watched, ended.set)
+    loop, exited = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(pidfd, exited.set)
     try:
         with suppress(TimeoutError):
-            await asyncio.wait_for(ended.wait(), within_s)
+            await asyncio.wait_for(exited.wait(), timeout_s)
     finally:
-        loop.remove_reader(watched)
-        os.close(watched)
+        loop.remove_reader(pidfd)
+        os.close(pidfd)

@@ -1,16 +1,18 @@
-"""What passes between a command and whoever sits at it: binary messages that begin with the number of a channel.
+"""WebSocket framing of `exec` sessions: binary messages whose first byte is a channel number.
 
-A text comes before them: `{"command": ["sh"], "reads": true, "terminal": true}`.
+A text message opens the session: `{"command": ["sh"], "reads": true, "terminal": true}`.
 
-As Kubernetes has them (`v5.channel.k8s.io`), but for what `STATUS` carries: `{"exit_code": 0}`, or a problem.
+The framing follows Kubernetes' `v5.channel.k8s.io`, except that `STATUS` carries `{"exit_code": 0}` or a problem
+document. `RESIZE` carries `{"Width": 80, "Height": 24}`. See
 https://kubernetes.io/docs/reference/using-api/api-concepts/
 """
 
 STDIN, STDOUT, STDERR, STATUS, RESIZE = range(5)
-"""Of `RESIZE`: `{"Width": 80, "Height": 24}`."""
+
 CLOSE = 255
-"""Followed by the channel that ends."""
+"""Closes the channel whose number follows."""
 
 
-def message(channel: int, data: bytes) -> bytes:
+def encode_frame(channel: int, data: bytes) -> bytes:
+    """Return the binary message that sends `data` on a channel."""
     return bytes((channel,)) + data

@@ -1,13 +1,13 @@
-"""When Python looks for garbage."""
+"""Garbage collector tuning."""
 
 import gc
 
-_YOUNG = 10_000
-"""New objects after which it looks. After the usual 700 most of a deployment's are in use still."""
+_GEN0_THRESHOLD = 10_000
+"""Allocations between collections. At the default of 700, most of a deployment's objects are still in use."""
 
 
-def settle() -> None:
-    """Once a program is imported: what is there stays for good, and is left out of every later look."""
+def freeze_and_enable_gc() -> None:
+    """Exclude all existing objects from future collections and enable the collector. Call it after imports."""
     gc.freeze()
-    gc.set_threshold(_YOUNG)
+    gc.set_threshold(_GEN0_THRESHOLD)
     gc.enable()

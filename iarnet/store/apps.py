@@ -1,4 +1,4 @@
-"""Applications: what was asked for."""
+"""SQL storage of applications."""
 
 from datetime import datetime
 from typing import Any
@@ -11,103 +11,124 @@ from iarnet.models.app import App, AppOverrides, AppStatus
 from iarnet.models.source import GitSource
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.statements import find, remove
+from iarnet.store.statements import delete_rows, select_rows
 from iarnet.store.tables import apps, deployments, leases, ports, sources
-from iarnet.store.traffic import raise_version
+from iarnet.store.traffic import increment_traffic_version
 
 _APPS = select(apps).order_by(apps.c.name)
-_IMPORTED = select(sources.c.commit).limit(1)
-_DEPLOYING = (
+_ANY_SOURCE = select(sources.c.commit).limit(1)
+_OTHER_RUNNING_DEPLOYMENT = (
     select(deployments.c.id)
     .where(deployments.c.status == "running", deployments.c.run_id != bindparam("run"))
     .limit(1)
 )
-_CHANGE = update(apps).where(apps.c.name == bindparam("which"))
-_CHANGE_UNLESS_NEWER = _CHANGE.where(apps.c.epoch <= bindparam("mine"))
+_UPDATE = update(apps).where(apps.c.name == bindparam("app_name"))
+_UPDATE_UNLESS_NEWER = _UPDATE.where(apps.c.epoch <= bindparam("caller_epoch"))
 
 
-class SqlApps:
+class SqlAppRepository:
+    """SQL implementation of `AppRepository`."""
+
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self._clock = clock
 
     async def create(self, name: str, git: GitSource, title: str = "") -> App:
+        """Insert the app, or return the existing one, in a serializable transaction."""
         now = self._clock()
-        return await self._database.strictly(lambda c: create_app(c, name=name, git=git, title=title, now=now))
+        return await self._database.write_serializable(
+            lambda c: create_app(c, name=name, git=git, title=title, now=now)
+        )
 
     async def get(self, name: str) -> App:
+        """Read one app, or raise `NotFound`."""
         return await self._database.read(lambda connection: read_app(connection, name))
 
     async def list(self) -> list[App]:
-        return await self._database.read(lambda connection: [_app_of(row) for row in find(connection, _APPS)])
+        """Read all apps, ordered by name."""
+        return await self._database.read(
+            lambda connection: [_row_to_app(row) for row in select_rows(connection, _APPS)]
+        )
 
     async def set_status(self, name: str, status: AppStatus, epoch: int | None = None) -> None:
+        """Update the status, unless the stored epoch is newer than `epoch`."""
         await self._update(name, epoch, status=status)
 
     async def set_running(self, name: str, revision: int, commit: str, epoch: int) -> None:
+        """Record the running revision and commit, unless the stored epoch is newer than `epoch`."""
         await self._update(name, epoch, status="running", revision=revision, commit=commit)
 
-    async def set_settings(self, name: str, settings: AppOverrides) -> None:
-        await self._update(name, None, settings=settings)
+    async def set_overrides(self, name: str, overrides: AppOverrides) -> None:
+        """Replace the `settings` column, without an epoch check."""
+        await self._update(name, None, settings=overrides)
 
     async def set_git(self, name: str, git: GitSource) -> None:
+        """Replace the Git source, without an epoch check."""
         await self._update(name, None, git=git)
 
     async def delete(self, name: str) -> None:
+        """Delete the app with its leases, ports and dependent rows."""
         await self._database.write(lambda connection: delete_app(connection, name))
 
     async def discard(self, app: App, run_id: str = "") -> bool:
-        return await self._database.strictly(lambda connection: _discard(connection, app, run_id))
+        """Check that the app is unused and delete it, in one serializable transaction."""
+        return await self._database.write_serializable(lambda connection: _discard(connection, app, run_id))
 
     async def _update(self, name: str, epoch: int | None, **values: Any) -> None:
         values["updated_at"] = self._clock()
 
         def work(connection: Connection) -> None:
-            if not change_app(connection, name, values, epoch):
-                raise stale(read_app(connection, name), epoch or 0)
+            if not update_app(connection, name, values, epoch):
+                raise stale_epoch_error(read_app(connection, name), epoch or 0)
 
         await self._database.write(work)
 
 
 def create_app(connection: Connection, *, name: str, git: GitSource, title: str, now: datetime) -> App:
-    """The new app, or the one of this name and repository. Raises `AlreadyExists`, `InvalidInput`."""
+    """Insert an app, or return the existing one with this name and repository URL.
+
+    Raises:
+        AlreadyExists: The name belongs to an app from another repository.
+        InvalidInput: The name is invalid.
+    """
     if app := find_app(connection, name):
-        return _of_same(app, git)
+        return _require_same_repository(app, git)
     last = connection.scalar(select(func.max(deployments.c.epoch)).where(deployments.c.app == name))
     app = _new_app(name=name, title=title, git=git, epoch=last or 0, created_at=now, updated_at=now)
     connection.execute(apps.insert().values({key: getattr(app, key) for key in App.model_fields}))
     return app
 
 
-def _of_same(app: App, git: GitSource) -> App:
-    """The app, as it is. Its ref and folder change once they could be fetched."""
+def _require_same_repository(app: App, git: GitSource) -> App:
+    """Return the app unchanged if its URL matches. Its ref and directory are updated after a successful fetch."""
     if app.git.url != git.url:
         raise AlreadyExists(
-            f"the name {app.name} is taken by an app from {app.git.url}",
+            f"The name {app.name} is already used by an app from {app.git.url}.",
             where=app.name,
-            hint="choose another name, change that app's source, or delete it first",
+            hint="Choose another name, change that app's source, or delete it first.",
         )
     return app
 
 
-def change_app(connection: Connection, name: str, values: dict[str, Any], epoch: int | None = None) -> bool:
-    """Whether there is one, and with `epoch` no newer change of it."""
-    change = _CHANGE if epoch is None else _CHANGE_UNLESS_NEWER
-    return connection.execute(change, {"which": name, "mine": epoch, **values}).rowcount > 0
+def update_app(connection: Connection, name: str, values: dict[str, Any], epoch: int | None = None) -> bool:
+    """Update an app's columns. Return False if it does not exist or its epoch is newer than `epoch`."""
+    statement = _UPDATE if epoch is None else _UPDATE_UNLESS_NEWER
+    return connection.execute(statement, {"app_name": name, "caller_epoch": epoch, **values}).rowcount > 0
 
 
 def delete_app(connection: Connection, name: str) -> None:
-    raise_version(connection)
+    """Delete an app with its leases and ports. Foreign keys cascade to its other rows."""
+    increment_traffic_version(connection)
     for table in (leases, ports):
-        remove(connection, table, app=name)
-    remove(connection, apps, name=name)
+        delete_rows(connection, table, app=name)
+    delete_rows(connection, apps, name=name)
 
 
 def _discard(connection: Connection, app: App, run_id: str) -> bool:
     unused = (
         find_app(connection, app.name) == app
-        and find(connection, _IMPORTED, app=app.name).first() is None
-        and find(connection, _DEPLOYING, {"run": run_id}, app=app.name).first() is None
+        and select_rows(connection, _ANY_SOURCE, app=app.name).first() is None
+        and select_rows(connection, _OTHER_RUNNING_DEPLOYMENT, {"run": run_id}, app=app.name).first() is None
     )
     if unused:
         delete_app(connection, app.name)
@@ -115,30 +136,36 @@ def _discard(connection: Connection, app: App, run_id: str) -> bool:
 
 
 def read_app(connection: Connection, name: str) -> App:
+    """Return an app, or raise `NotFound`."""
     app = find_app(connection, name)
     if app is None:
-        raise no_app(name)
+        raise app_not_found_error(name)
     return app
 
 
 def find_app(connection: Connection, name: str) -> App | None:
-    row = find(connection, _APPS, name=name).one_or_none()
-    return _app_of(row) if row else None
+    """Return an app, or None."""
+    row = select_rows(connection, _APPS, name=name).one_or_none()
+    return _row_to_app(row) if row else None
 
 
-def no_app(name: str) -> NotFound:
-    return NotFound(f"there is no app {name}", where=name, hint="import it first by giving its Git URL")
-
-
-def stale(app: App, epoch: int) -> StaleEpoch:
-    return StaleEpoch(
-        f"a newer change of {app.name} has begun (epoch {app.epoch}, this one has {epoch})",
-        where=app.name,
-        hint="look at the app's newest deployment; this one has nothing more to do",
+def app_not_found_error(name: str) -> NotFound:
+    """Return the error for an app that does not exist."""
+    return NotFound(
+        f"App {name} not found.", where=name, hint="Check the name, or import the app from its Git URL first."
     )
 
 
-def _app_of(row: Row[Any]) -> App:
+def stale_epoch_error(app: App, epoch: int) -> StaleEpoch:
+    """Return the error for a write from a change that a newer one has superseded."""
+    return StaleEpoch(
+        f"A newer change of {app.name} has started (epoch {app.epoch}; this change has epoch {epoch}).",
+        where=app.name,
+        hint="This deployment was superseded. Check the app's latest deployment.",
+    )
+
+
+def _row_to_app(row: Row[Any]) -> App:
     return App(**row._mapping)
 
 
@@ -147,7 +174,7 @@ def _new_app(**values: Any) -> App:
         return App(**values)
     except ValidationError as error:
         raise InvalidInput(
-            f"{values['name']!r} can't be the name of an app",
+            f"{values['name']!r} is not a valid app name.",
             where="name",
-            hint="use 1 to 40 lower-case letters, digits and dashes, with a letter or digit at both ends",
+            hint="Use 1 to 40 lowercase letters, digits and dashes, starting and ending with a letter or digit.",
         ) from error

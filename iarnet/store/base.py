@@ -1,7 +1,7 @@
-"""What the node remembers. Two implementations of one SQL schema: SQLite and PostgreSQL.
+"""Interfaces of the node's persistent store, implemented by one SQL schema on SQLite and PostgreSQL.
 
-Every call is one transaction. All raise `StoreUnavailable` (retryable) when the database does not answer, and
-those that record something of an app `NotFound` when the app is gone.
+Every call is one transaction. All methods raise `StoreUnavailable` (retryable) if the database does not respond.
+Methods that write data of an app raise `NotFound` if the app was deleted.
 """
 
 import sys
@@ -9,412 +9,501 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import datetime, timedelta
 from typing import Protocol
 
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import App, AppOverrides, AppStatus, Event, Revision
-from iarnet.models.domains import Certificate, Challenge, Domain
+from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.lease import Lease, Place
+from iarnet.models.lease import HostPort, Lease
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
-from iarnet.models.source import GitSource, Source
+from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
-from iarnet.models.workflow_io import BeginInput, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.workflow_io import ChangeRequest
 
 Clock = Callable[[], datetime]
 
-AHEAD = timedelta(minutes=1)
-"""Clocks differ by less. What is dated further ahead was written before a clock went back, and is not the newest."""
+MAX_CLOCK_SKEW = timedelta(minutes=1)
+"""A timestamp further in the future was written before a clock was set back, and does not count as the newest."""
 
 
-class Apps(Protocol):
+class AppRepository(Protocol):
+    """Storage of applications."""
+
     async def create(self, name: str, git: GitSource, title: str = "") -> App:
-        """The new app, or the one that has this name and repository, as it is.
+        """Create an app, or return the existing one with this name and repository unchanged.
 
-        Raises `AlreadyExists` when the name is taken by another repository, `InvalidInput` when it can't be a name.
+        Raises:
+            AlreadyExists: The name belongs to an app from another repository.
+            InvalidInput: The name is invalid.
         """
         ...
 
     async def get(self, name: str) -> App:
-        """Raises `NotFound`."""
+        """Return an app, or raise `NotFound`."""
         ...
 
-    async def list(self) -> list[App]: ...
+    async def list(self) -> list[App]:
+        """Return all apps, sorted by name."""
 
     async def set_status(self, name: str, status: AppStatus, epoch: int | None = None) -> None:
-        """With `epoch`, raises `StaleEpoch` when a newer change has begun."""
+        """Set an app's status. With `epoch`, raise `StaleEpoch` if a newer change has started."""
         ...
 
     async def set_running(self, name: str, revision: int, commit: str, epoch: int) -> None:
-        """Status `running` at this revision. Raises `StaleEpoch`."""
+        """Mark an app as running a revision, or raise `StaleEpoch` if a newer change has started."""
         ...
 
-    async def set_settings(self, name: str, settings: AppOverrides) -> None: ...
+    async def set_overrides(self, name: str, overrides: AppOverrides) -> None:
+        """Replace an app's overrides."""
 
-    async def set_git(self, name: str, git: GitSource) -> None: ...
+    async def set_git(self, name: str, git: GitSource) -> None:
+        """Replace an app's Git source."""
 
     async def delete(self, name: str) -> None:
-        """The app and everything that is recorded of it, but its events, deployments and secrets.
+        """Delete an app and all its records except events, deployments and secrets.
 
-        An app of the same name that is made later goes on with its numbers and epochs.
+        A later app with the same name continues its deployment numbers and epochs.
         """
         ...
 
     async def discard(self, app: App, run_id: str = "") -> bool:
-        """Delete an app that is still as it is here, of which nothing was ever imported, and which no other run than
-        this deploys. Whether it was one."""
+        """Delete an app if it is unused, and return whether it was deleted.
+
+        An app is unused if it still equals `app`, has no imported commit, and no run other than `run_id` is deploying
+        it.
+        """
         ...
 
 
-class Facts(Protocol):
-    """What activities record, idempotently."""
+class DeploymentRepository(Protocol):
+    """Storage of deployments with their plans and requests. Writes are idempotent."""
 
     async def begin(self, begin: BeginInput) -> Deployment:
-        """Raise the app's epoch and record the deployment; the same `run_id` gives the same deployment again.
+        """Increment the app's epoch and record a deployment. The same `run_id` returns the same deployment.
 
-        Creates the app when `begin.git` is given and there is none; otherwise as `Apps.create`. Sets the app's
-        status by the cause, and marks an older deployment that still runs as failed: its run was terminated.
-        Raises `NotFound`, `AlreadyExists`.
+        If `begin.git` is set, the app is created as by `AppRepository.create`. The app's status is set according to
+        the cause. An older deployment that is still running is marked as failed, because its workflow was terminated.
+
+        Raises:
+            NotFound: The app does not exist and `begin.git` is not set.
+            AlreadyExists: The name belongs to an app from another repository.
         """
         ...
 
     async def finish(
-        self, deployment_id: str, status: DeploymentStatus, progress: Progress, failure: Failure | None
+        self,
+        deployment_id: str,
+        status: DeploymentStatus,
+        progress: DeploymentProgress,
+        failure: DeploymentFailure | None,
     ) -> None:
-        """With a deletion that has succeeded its app is gone, as by `Apps.delete`.
+        """Record the result of a deployment. Repeating the call with the same status has no effect.
 
-        Again with the same status changes nothing. Raises `StaleEpoch` when a newer deployment has begun.
+        A successful deletion also deletes the app, as `AppRepository.delete` does.
+
+        Raises:
+            StaleEpoch: A newer deployment has started.
         """
         ...
 
-    async def deployment(self, deployment_id: str) -> Deployment:
-        """Raises `NotFound`."""
+    async def get(self, deployment_id: str) -> Deployment:
+        """Return a deployment, or raise `NotFound`."""
         ...
 
-    async def run(self, run_id: str) -> Deployment | None:
-        """The one that this run has begun."""
+    async def find_by_run(self, run_id: str) -> Deployment | None:
+        """Return the deployment that a workflow run started, or None."""
         ...
 
-    async def deployments(self, app: str, limit: int = 50) -> list[Deployment]:
-        """Newest first."""
+    async def list(self, app: str, limit: int = 50) -> list[Deployment]:
+        """Return an app's deployments, newest first."""
         ...
 
-    async def proven(self, app: str) -> int:
-        """The epoch of its last change that ended well; 0 when there is none."""
+    async def get_last_successful_epoch(self, app: str) -> int:
+        """Return the epoch of the app's last successful change, or 0 if there is none."""
         ...
 
-    async def alive(self, app: str) -> set[int]:
-        """The revisions that a change has brought to life, now or before."""
+    async def get_deployed_revisions(self, app: str) -> set[int]:
+        """Return the numbers of all revisions that were ever deployed successfully."""
         ...
 
-    async def save_plan(self, deployment_id: str, plan: Plan) -> None: ...
+    async def save_plan(self, deployment_id: str, plan: Plan) -> None:
+        """Store a deployment's plan and target revision, or raise `NotFound`."""
 
-    async def plan(self, deployment_id: str) -> Plan | None: ...
+    async def get_plan(self, deployment_id: str) -> Plan | None:
+        """Return a deployment's plan, or None if none is stored."""
 
-    async def request(self, deployment_id: str) -> ChangeRequest | None:
-        """What it was begun with, if that was said."""
+    async def get_request(self, deployment_id: str) -> ChangeRequest | None:
+        """Return the request that started a deployment, or None if none is stored."""
         ...
 
-    async def save_source(self, source: Source) -> None: ...
 
-    async def source(self, app: str, commit: str = "") -> Source | None:
-        """Without `commit`, the newest."""
+class RevisionRepository(Protocol):
+    """Storage of revisions, and of the source snapshots and analyses behind them. Writes are idempotent."""
+
+    async def save_source(self, source: SourceSnapshot) -> None:
+        """Store a source snapshot, replacing that of the same commit."""
+
+    async def get_source(self, app: str, commit: str = "") -> SourceSnapshot | None:
+        """Return the snapshot of a commit, or the newest snapshot if `commit` is empty."""
         ...
 
-    async def source_of(self, app: str, tree: str) -> Source | None:
-        """The newest with that tree."""
+    async def find_source_by_tree(self, app: str, tree: str) -> SourceSnapshot | None:
+        """Return the newest snapshot with this Git tree, or None."""
         ...
 
-    async def save_analysis(self, app: str, analysis: Analysis) -> None: ...
+    async def save_analysis(self, app: str, analysis: Analysis) -> None:
+        """Store an analysis, replacing that of the same tree."""
 
-    async def analysis(self, app: str, tree: str) -> Analysis | None: ...
+    async def get_analysis(self, app: str, tree: str) -> Analysis | None:
+        """Return the analysis of a tree, or None."""
 
-    async def save_revision(self, revision: Revision) -> None:
-        """Immutable: saving a number again with other content (the time aside) raises `Conflict`."""
+    async def save(self, revision: Revision) -> None:
+        """Store an immutable revision.
+
+        Raises:
+            Conflict: The number already exists with other content, ignoring `created_at`.
+        """
         ...
 
-    async def revision(self, app: str, number: int) -> Revision | None: ...
+    async def get(self, app: str, number: int) -> Revision | None:
+        """Return a revision, or None."""
 
-    async def revisions(self, app: str, limit: int = sys.maxsize) -> list[Revision]:
-        """Newest first; all of them without a `limit`."""
+    async def list(self, app: str, limit: int = sys.maxsize) -> list[Revision]:
+        """Return an app's revisions, newest first."""
         ...
 
-    async def add_event(self, event: Event) -> Event:
-        """With its number: greater than that of every event that a reader can have seen."""
+
+class EventRepository(Protocol):
+    """Storage of application events and build logs."""
+
+    async def add(self, event: AppEvent) -> AppEvent:
+        """Append an event and return it with its ID, which exceeds every ID that a reader may have seen."""
         ...
 
-    async def events(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[Event]:
-        """Oldest first, those with a greater number than `after`."""
+    async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
+        """Return the events with an ID greater than `after`, oldest first."""
         ...
 
     async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
-        """Replaces the component's earlier one; the last 2,000 lines are kept."""
+        """Replace a component's build log with the last 2,000 of these lines."""
         ...
 
-    async def build_log(self, app: str, component: str) -> tuple[str, ...]:
-        """Empty when there is none."""
+    async def get_build_log(self, app: str, component: str) -> tuple[str, ...]:
+        """Return a component's build log, which is empty if none is stored."""
         ...
 
-    async def last_lines(self, app: str, since: datetime) -> dict[str, str]:
-        """Component -> what its build has printed last, of those that have printed since then."""
+    async def get_last_build_lines(self, app: str, since: datetime) -> dict[str, str]:
+        """Return the last log line, by component, of each build that has written since `since`."""
         ...
 
 
-class Instances(Protocol):
-    """Intent and last known fact of each instance. A row is there before the provider is called."""
+class InstanceRepository(Protocol):
+    """Storage of each instance's intended spec and last known state.
 
-    async def intend(self, spec: InstanceSpec, provider_id: str, *, lease: str = "") -> None:
-        """With `lease`, that one is activated in the same transaction, as `Ledger.activate` does.
+    The record is written before the provider is called.
+    """
 
-        Raises `StaleEpoch` when a newer change of the app has begun, `NotFound` when the app is gone, and
-        `SpecMismatch` when the name is that of another app's instance there.
+    async def record_intent(self, spec: InstanceSpec, provider_id: str, *, lease: str = "") -> None:
+        """Record that an instance is about to be created, and activate `lease` in the same transaction.
+
+        Raises:
+            StaleEpoch: A newer change of the app has started.
+            NotFound: The app was deleted.
+            SpecMismatch: The name belongs to another app's instance on this provider.
         """
         ...
 
-    async def spec(self, name: str) -> InstanceSpec | None:
-        """As it was intended last."""
+    async def get_spec(self, name: str) -> InstanceSpec | None:
+        """Return the most recently intended spec of an instance, or None."""
         ...
 
     async def record(self, instance: Instance) -> None:
-        """The newest stays: what tells of an older epoch or an earlier start is ignored.
+        """Store an instance's observed state, unless it is from an older epoch or an earlier start.
 
-        So is an instance that nobody intended there, or that was forgotten: a late event brings nothing back. A job
-        that has ended well stays so when its container is gone.
+        An instance without a record is ignored, so a late event cannot restore a deleted one. A completed job stays
+        completed after its container is removed.
         """
         ...
 
     async def list(
         self, app: str | None = None, provider_id: str | None = None, names: Collection[str] | None = None
     ) -> list[Instance]:
-        """As recorded last; `pending` when the provider has not said anything yet."""
+        """Return the last known states. An instance is `pending` until its provider reports it."""
         ...
 
-    async def forget(self, name: str, provider_id: str | None = None, *, lease: str = "") -> None:
-        """With `provider_id`, only there: during a move the same name is on two providers. With `lease`, that one is
-        released in the same transaction."""
+    async def delete(self, name: str, provider_id: str | None = None, *, lease: str = "") -> None:
+        """Delete an instance's record, and release `lease` in the same transaction.
+
+        `provider_id` restricts this to one provider; during a migration, the same name exists on two.
+        """
         ...
 
 
-class ProviderRows(Protocol):
+class ProviderRepository(Protocol):
+    """Storage of provider registrations and last observed provider states."""
+
     async def register(self, registration: ProviderRegistration) -> None:
-        """Raises `AlreadyExists` when the id is taken by another registration."""
+        """Store a registration, or raise `AlreadyExists` if a different one has the same ID."""
         ...
 
-    async def registrations(self) -> list[ProviderRegistration]: ...
+    async def list_registrations(self) -> list[ProviderRegistration]:
+        """Return all registrations, sorted by ID."""
 
     async def unregister(self, provider_id: str) -> None:
-        """Also its state. Nothing there is fine."""
+        """Delete a provider's registration and state. Unknown IDs are ignored."""
         ...
 
     async def save_state(self, state: ProviderState) -> None:
-        """The one seen last stays."""
+        """Store a provider's state, unless a more recent one is stored."""
         ...
 
-    async def states(self) -> list[ProviderState]: ...
+    async def list_states(self) -> list[ProviderState]:
+        """Return the last observed state of every provider, sorted by ID."""
 
-    async def claim(self, state: ProviderState) -> str:
-        """The home of this provider: that of `state` unless another node was first. Of several at once, one is."""
+    async def claim_home(self, state: ProviderState) -> str:
+        """Claim a provider for the node in `state`, and return its owning node. The first claim wins."""
         ...
 
 
-class Ledger(Protocol):
-    """Who may use how much of which provider. One transaction a call, never oversubscribed."""
+class ResourceLedger(Protocol):
+    """Accounting of provider resources and host ports. It never oversubscribes a provider."""
 
     async def reserve(self, leases: list[Lease], limits: dict[str, Resources]) -> None:
-        """All or none. `limits` maps provider to what it has for us: memory, storage and GPU are counted.
+        """Reserve all leases or none.
 
-        Idempotent by lease id: again replaces it, keeps it active when it is, and never refuses what it holds
-        already. Raises `InsufficientCapacity` naming the provider and what is short, `SpecMismatch`
-        when an id is another app's.
+        The call is idempotent by lease ID: it replaces an existing lease, keeps it active if it is, and never rejects
+        resources that the lease already holds.
+
+        Args:
+            leases: The leases to reserve.
+            limits: The allocatable resources of each provider. Memory, storage and GPU are enforced.
+
+        Raises:
+            InsufficientCapacity: A provider lacks a resource; the message names both.
+            SpecMismatch: A lease ID belongs to another app.
         """
         ...
 
     async def activate(self, lease_id: str) -> None:
-        """From now on it doesn't expire. Raises `NotFound` when it did and somebody has reserved there since."""
+        """Make a lease permanent.
+
+        Raises:
+            NotFound: The lease does not exist, or it expired and a later reservation on its provider removed it.
+        """
         ...
 
     async def release(self, lease_ids: list[str]) -> None:
-        """Nothing there is fine."""
+        """Delete leases. Unknown IDs are ignored."""
         ...
 
-    async def leases(self, provider_id: str | None = None, app: str | None = None) -> list[Lease]:
-        """Expired reservations are not among them."""
+    async def list_leases(self, provider_id: str | None = None, app: str | None = None) -> list[Lease]:
+        """Return the leases that have not expired."""
         ...
 
-    async def reserved(self) -> dict[str, Resources]:
-        """What the leases of each provider come to; nothing of one that has none."""
+    async def sum_reserved(self) -> dict[str, Resources]:
+        """Return the sum of the leases on each provider. Providers without leases are omitted."""
         ...
 
     async def claim_port(
-        self, provider_id: str, app: str, key: str, place: Place, given_up: Collection[str] = ()
+        self, provider_id: str, app: str, key: str, host_port: HostPort, released_keys: Collection[str] = ()
     ) -> bool:
-        """`key` is `{component}/{port}/{transport}`. False when another app holds the place, or another key of this
-        one that isn't among those `given_up`.
+        """Claim a host port for `key`, which is `{component}/{port}/{transport}`.
 
-        A key holds one place per provider: claiming another one gives the first back.
+        A key holds one port per provider, so a new claim releases its previous port.
+
+        Returns:
+            False if another app holds the port, or another key of this app that is not in `released_keys`.
         """
         ...
 
-    async def ports(self, provider_id: str) -> dict[Place, tuple[str, str]]:
-        """Place -> (app, key)."""
+    async def list_ports(self, provider_id: str) -> dict[HostPort, tuple[str, str]]:
+        """Return the app and key that hold each claimed host port of a provider."""
         ...
 
     async def release_ports(self, app: str, keep: set[tuple[str, str]] | None = None) -> None:
-        """All of the app's but those in `keep` (provider, key)."""
+        """Release an app's host ports, except the (provider, key) pairs in `keep`."""
         ...
 
 
-class Traffic(Protocol):
-    """What leads to what. Every write raises `version`."""
+class TrafficRepository(Protocol):
+    """Storage of services, endpoints and routes. Every write increments the traffic version."""
 
-    async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
-        """These are the app's services there, and no others. Endpoints of components that have none any more go.
+    async def set_services(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
+        """Replace an app's services on a provider, and delete the endpoints that no longer have one.
 
-        Raises `NotFound` when the app is gone, unless `services` is empty.
+        Raises:
+            NotFound: The app was deleted and `services` is not empty.
         """
         ...
 
-    async def services(self, app: str | None = None, provider_id: str | None = None) -> list[Service]:
-        """Sorted by name."""
+    async def list_services(self, app: str | None = None, provider_id: str | None = None) -> list[Service]:
+        """Return the services, sorted by name."""
         ...
 
     async def put_endpoint(self, endpoint: Endpoint) -> None:
-        """Replaces what has its instance and provider. Raises `NotFound` when the app is gone."""
+        """Store an endpoint, replacing the one with the same instance and provider."""
         ...
 
     async def set_endpoint_state(self, instance: str, state: EndpointState) -> None:
-        """An unknown one is fine."""
+        """Set the state of an instance's endpoint. Unknown instances are ignored."""
         ...
 
     async def set_endpoint_weight(self, instance: str, weight: int) -> None:
-        """An unknown one is fine."""
+        """Set the weight of an instance's endpoint. Unknown instances are ignored."""
         ...
 
-    async def endpoints(self, app: str | None = None, provider_id: str | None = None) -> list[Endpoint]:
-        """Sorted by instance."""
+    async def list_endpoints(self, app: str | None = None, provider_id: str | None = None) -> list[Endpoint]:
+        """Return the endpoints, sorted by instance."""
         ...
 
-    async def forget_endpoint(self, instance: str) -> None:
-        """Nothing there is fine."""
+    async def delete_endpoint(self, instance: str) -> None:
+        """Delete an instance's endpoint. Unknown instances are ignored."""
         ...
 
     async def put_route(self, route: Route) -> None:
-        """Replaces what has its id. Raises `NotFound` when the app is gone, `AlreadyExists` for another app's id."""
+        """Store a route by its ID, or raise `AlreadyExists` if another app uses the ID."""
         ...
 
-    async def routes(self, app: str | None = None) -> list[Route]:
-        """Sorted by id."""
+    async def list_routes(self, app: str | None = None) -> list[Route]:
+        """Return the routes, sorted by ID."""
         ...
 
     async def delete_route(self, id: str) -> None:
-        """Raises `NotFound`."""
+        """Delete a route, or raise `NotFound`."""
         ...
 
-    async def of(self, app: str, provider_id: str) -> tuple[list[Service], list[Endpoint], list[Route]]:
-        """What `services`, `endpoints` and `routes` give of the app there, in one go."""
+    async def get_app_traffic(self, app: str, provider_id: str) -> tuple[list[Service], list[Endpoint], list[Route]]:
+        """Return an app's services and endpoints on a provider, and its routes, in one call."""
         ...
 
-    async def version(self) -> int:
-        """Of services, endpoints, routes and `Domains` together; 0 before the first write."""
+    async def get_version(self) -> int:
+        """Return the change counter of services, endpoints, routes and domains; 0 before the first write."""
         ...
 
 
-class Domains(Protocol):
-    """Names, their certificates, and what proves them. Every write raises the version of `Traffic`."""
+class DomainRepository(Protocol):
+    """Storage of domains, certificates and ACME challenges. Every write increments the traffic version."""
 
     async def put(self, domain: Domain) -> None:
-        """Replaces what has its host. Raises `NotFound` when the app is gone, `AlreadyExists` for another app's."""
+        """Store a domain by its host, or raise `AlreadyExists` if another app uses the host."""
         ...
 
     async def get(self, host: str) -> Domain:
-        """Raises `NotFound`."""
+        """Return a domain, or raise `NotFound`."""
         ...
 
     async def delete(self, host: str) -> None:
-        """Certificate and challenges go with it, as it goes with its app. Raises `NotFound`."""
+        """Delete a domain with its certificate and challenges, or raise `NotFound`."""
         ...
 
     async def set_problem(self, host: str, problem: str) -> None:
-        """An unknown host is fine."""
+        """Set a domain's certificate error. Unknown hosts are ignored."""
         ...
 
     async def put_certificate(self, certificate: Certificate) -> None:
-        """Replaces the host's. Raises `NotFound` when the domain is gone."""
+        """Replace a domain's certificate, or raise `NotFound` if the domain was deleted."""
         ...
 
-    async def certificate(self, host: str) -> Certificate | None: ...
+    async def get_certificate(self, host: str) -> Certificate | None:
+        """Return a domain's certificate, or None."""
 
-    async def certificates(self) -> list[Certificate]:
-        """Sorted by host."""
+    async def list_certificates(self) -> list[Certificate]:
+        """Return all certificates, sorted by host."""
         ...
 
-    async def put_challenge(self, challenge: Challenge) -> None:
-        """Replaces what has its host and token. Raises `NotFound` when the domain is gone."""
+    async def put_challenge(self, challenge: AcmeChallenge) -> None:
+        """Store a challenge by host and token, or raise `NotFound` if the domain was deleted."""
         ...
 
-    async def challenges(self) -> list[Challenge]:
-        """Sorted by host and token."""
+    async def list_challenges(self) -> list[AcmeChallenge]:
+        """Return all challenges, sorted by host and token."""
         ...
 
     async def delete_challenges(self, host: str) -> None:
-        """Nothing there is fine."""
+        """Delete a domain's challenges, if it has any."""
         ...
 
     async def list(self, app: str | None = None) -> list[Domain]:
-        """Sorted by host."""
+        """Return the domains, sorted by host."""
         ...
 
 
-class SecretRows(Protocol):
-    """Sealed values; only `iarnet.secrets` can open them."""
+class SecretRepository(Protocol):
+    """Storage of encrypted secret values. Only `iarnet.secrets` can decrypt them."""
 
-    async def put(self, name: str, sealed: bytes) -> None:
-        """Replaces what has the name."""
+    async def put(self, name: str, ciphertext: bytes) -> None:
+        """Store an encrypted value, replacing the one with the same name."""
         ...
 
-    async def get(self, name: str) -> bytes | None: ...
+    async def get(self, name: str) -> bytes | None:
+        """Return an encrypted value, or None."""
 
     async def delete(self, prefix: str) -> None:
-        """All whose name begins so, upper and lower case told apart."""
+        """Delete all secrets whose names start with the case-sensitive `prefix`."""
         ...
 
-    async def names(self, prefix: str = "") -> list[str]:
-        """Sorted."""
+    async def list_names(self, prefix: str = "") -> list[str]:
+        """Return the sorted names that start with `prefix`."""
         ...
 
 
-class Installation(Protocol):
-    async def owner(self, proposed: str) -> str:
-        """What everything that this installation makes is marked with: proposed first, then always the same."""
+class InstallationRepository(Protocol):
+    """Storage of the installation's identity."""
+
+    async def get_or_create_owner(self, proposed: str) -> str:
+        """Return the owner label of this installation's resources. The first call stores `proposed`."""
         ...
 
 
 class Store(Protocol):
-    @property
-    def apps(self) -> Apps: ...
+    """The repositories of one database."""
 
     @property
-    def facts(self) -> Facts: ...
+    def apps(self) -> AppRepository:
+        """Applications."""
 
     @property
-    def instances(self) -> Instances: ...
+    def deployments(self) -> DeploymentRepository:
+        """Deployments with their plans and requests."""
 
     @property
-    def providers(self) -> ProviderRows: ...
+    def revisions(self) -> RevisionRepository:
+        """Revisions, source snapshots and analyses."""
 
     @property
-    def ledger(self) -> Ledger: ...
+    def events(self) -> EventRepository:
+        """Application events and build logs."""
 
     @property
-    def traffic(self) -> Traffic: ...
+    def instances(self) -> InstanceRepository:
+        """Instance specs and states."""
 
     @property
-    def domains(self) -> Domains: ...
+    def providers(self) -> ProviderRepository:
+        """Provider registrations and states."""
 
     @property
-    def installation(self) -> Installation: ...
+    def ledger(self) -> ResourceLedger:
+        """Resource leases and host port claims."""
 
     @property
-    def secrets(self) -> SecretRows: ...
+    def traffic(self) -> TrafficRepository:
+        """Services, endpoints and routes."""
 
-    async def aclose(self) -> None: ...
+    @property
+    def domains(self) -> DomainRepository:
+        """Domains, certificates and ACME challenges."""
+
+    @property
+    def installation(self) -> InstallationRepository:
+        """The installation's identity."""
+
+    @property
+    def secrets(self) -> SecretRepository:
+        """Encrypted secret values."""
+
+    async def aclose(self) -> None:
+        """Close the database connections."""

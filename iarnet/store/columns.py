@@ -1,4 +1,4 @@
-"""Column types: moments in UTC, and values as JSON documents."""
+"""Column types for UTC timestamps and JSON documents."""
 
 from datetime import UTC, datetime
 from functools import lru_cache, partial
@@ -9,45 +9,49 @@ from sqlalchemy import DateTime, Dialect, Text
 from sqlalchemy.types import TypeDecorator
 
 
-class Moment(TypeDecorator[datetime]):
-    """Timezone-aware UTC in and out, also on SQLite, which knows no time zones."""
+class UtcDateTime(TypeDecorator[datetime]):
+    """A timezone-aware UTC timestamp, also on SQLite, which has no time zones."""
 
     impl = DateTime(timezone=True)
     cache_ok = True
 
     def process_bind_param(self, value: datetime | None, dialect: Dialect) -> datetime | None:
+        """Convert a timestamp to UTC for storage. A naive timestamp raises `ValueError`."""
         if value is None:
             return None
         if value.tzinfo is None:
-            raise ValueError(f"a time without a time zone can't be stored: {value!r}")
+            raise ValueError(f"Cannot store a timestamp without a time zone: {value!r}.")
         utc = value.astimezone(UTC)
         return utc.replace(tzinfo=None) if dialect.name == "sqlite" else utc
 
     def process_result_value(self, value: datetime | None, dialect: Dialect) -> datetime | None:
+        """Return a stored timestamp as timezone-aware UTC."""
         if value is None:
             return None
         return value.replace(tzinfo=UTC) if value.tzinfo is None else value.astimezone(UTC)
 
 
-class Document(TypeDecorator[Any]):
-    """A value of type `kind`, written and read by pydantic; what a newer version has added to it is left out.
+class JsonDocument(TypeDecorator[Any]):
+    """A value of type `kind`, stored as JSON. Fields added by a newer version are ignored on read.
 
-    Text rather than PostgreSQL's `jsonb`: that refuses `\\u0000`, which programs do print. So many as are `kept`
-    are not parsed again when they are read again; that is for values in which nothing can be changed.
+    The column is text because PostgreSQL's `jsonb` rejects NUL characters, which occur in program output. Up to
+    `cache_size` parsed values are cached; use that only for deeply immutable types.
     """
 
     impl = Text
     cache_ok = True
 
-    def __init__(self, kind: Any, kept: int = 0) -> None:
+    def __init__(self, kind: Any, cache_size: int = 0) -> None:
         super().__init__()
         self.kind = kind
-        self.kept = kept
+        self.cache_size = cache_size
         self._adapter: TypeAdapter[Any] = TypeAdapter(kind)
-        self._parsed = lru_cache(kept)(partial(self._adapter.validate_json, extra="ignore"))
+        self._parse = lru_cache(cache_size)(partial(self._adapter.validate_json, extra="ignore"))
 
     def process_bind_param(self, value: Any, dialect: Dialect) -> str | None:
+        """Serialize a value to JSON."""
         return None if value is None else self._adapter.dump_json(value).decode()
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> Any:
-        return None if value is None else self._parsed(value)
+        """Parse and validate a stored value."""
+        return None if value is None else self._parse(value)

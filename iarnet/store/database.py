@@ -1,7 +1,7 @@
-"""Transactions, with the same promises on SQLite and PostgreSQL.
+"""Transactions with the same guarantees on SQLite and PostgreSQL.
 
-A transaction is a plain function of a connection. So it can't await anything but the database, SQLite runs it
-in one go on its own thread (a quarter of the time that a hop per statement takes), and PostgreSQL can repeat it.
+A transaction is a synchronous function of a connection, so it cannot await anything but the database. SQLite runs it
+on one thread, which is four times faster than a thread switch per statement, and PostgreSQL can retry it.
 """
 
 from collections.abc import Callable, Iterator
@@ -16,70 +16,80 @@ from iarnet.errors import NotFound, StoreUnavailable
 
 T = TypeVar("T")
 
-FOREIGN_KEY = "23503"
-ABSENT = {"08", "28", "3D", "53", "57", "58"}
-"""Classes of SQLSTATE: connection, authorization, no such database, resources, shutdown, system error."""
-UNREADABLE = {"SQLITE_NOTADB", "SQLITE_CORRUPT"}
+_FOREIGN_KEY_VIOLATION = "23503"
+_OUTAGE_SQLSTATE_CLASSES = {"08", "28", "3D", "53", "57", "58"}
+"""SQLSTATE classes: connection, authorization, unknown database, resources, shutdown and system error."""
+_SQLITE_CORRUPTION_ERRORS = {"SQLITE_NOTADB", "SQLITE_CORRUPT"}
 
 
-INSERT = "insert"
-"""The option of every connection that holds its dialect's `insert`, the one that knows of conflicts."""
+DIALECT_INSERT_OPTION = "insert"
+"""Execution option that holds the dialect's `insert`, which supports ON CONFLICT."""
 
 
 class Database(Protocol):
-    """Each call is one transaction, rolled back when `work` raises.
+    """Runs each call as one transaction, which is rolled back if `work` raises.
 
-    All raise `StoreUnavailable` when the database does not answer, and `NotFound` when a row names an app that
-    is gone.
+    All methods raise `StoreUnavailable` if the database does not respond, and `NotFound` if a row references a
+    deleted app.
     """
 
-    async def read(self, work: Callable[[Connection], T]) -> T: ...
+    async def read(self, work: Callable[[Connection], T]) -> T:
+        """Run a read-only transaction."""
 
-    async def write(self, work: Callable[[Connection], T]) -> T: ...
+    async def write(self, work: Callable[[Connection], T]) -> T:
+        """Run a write transaction with at least READ COMMITTED isolation."""
 
-    async def strictly(self, work: Callable[[Connection], T]) -> T:
-        """Write as if no other transaction ran meanwhile; `work` may be repeated from the start."""
+    async def write_serializable(self, work: Callable[[Connection], T]) -> T:
+        """Run a serializable write transaction. `work` may be retried from the start."""
         ...
 
-    async def aclose(self) -> None: ...
+    async def aclose(self) -> None:
+        """Close all connections."""
 
 
 @contextmanager
-def explained(url: URL) -> Iterator[None]:
-    """What the driver raises, as errors that say what to do."""
+def translate_database_errors(url: URL) -> Iterator[None]:
+    """Translate driver errors into `NotFound` and `StoreUnavailable`."""
     try:
         yield
     except IntegrityError as error:
-        if sqlstate(error) != FOREIGN_KEY and "FOREIGN KEY" not in str(error.orig):
+        if get_sqlstate(error) != _FOREIGN_KEY_VIOLATION and "FOREIGN KEY" not in str(error.orig):
             raise
-        raise NotFound("the app is gone", hint="it was deleted meanwhile; import it again") from error
+        raise NotFound(
+            "The app no longer exists.", hint="It was deleted during this operation. Import it again."
+        ) from error
     except (OperationalError, InterfaceError, PoolTimeout, OSError) as error:
-        raise _unavailable(url, error) from error
+        raise _unavailable_error(url, error) from error
     except DBAPIError as error:
-        if not _is_absence(error):
+        if not _is_outage(error):
             raise
-        raise _unavailable(url, error) from error
+        raise _unavailable_error(url, error) from error
 
 
-def sqlstate(error: DBAPIError) -> str | None:
-    """PostgreSQL's five-character code, or None."""
+def get_sqlstate(error: DBAPIError) -> str | None:
+    """Return PostgreSQL's five-character error code, or None."""
     return getattr(error.orig, "sqlstate", None)
 
 
-def location(url: URL) -> str:
+def format_database_url(url: URL) -> str:
+    """Format a database URL with its password masked."""
     return url.render_as_string(hide_password=True)
 
 
-def _is_absence(error: DBAPIError) -> bool:
-    """Whether the database itself is missing, and not what was asked of it wrong."""
-    code = (sqlstate(error) or "")[:2]
-    return error.connection_invalidated or code in ABSENT or getattr(error.orig, "sqlite_errorname", "") in UNREADABLE
+def _is_outage(error: DBAPIError) -> bool:
+    """Return whether the database itself failed, rather than the statement."""
+    code = (get_sqlstate(error) or "")[:2]
+    return (
+        error.connection_invalidated
+        or code in _OUTAGE_SQLSTATE_CLASSES
+        or getattr(error.orig, "sqlite_errorname", "") in _SQLITE_CORRUPTION_ERRORS
+    )
 
 
-def _unavailable(url: URL, error: Exception) -> StoreUnavailable:
-    what = error.orig if isinstance(error, DBAPIError) else error
+def _unavailable_error(url: URL, error: Exception) -> StoreUnavailable:
+    cause = error.orig if isinstance(error, DBAPIError) else error
     return StoreUnavailable(
-        f"the database does not answer: {what}",
-        where=location(url),
-        hint="check that it runs, that its disk is not full, and that nothing else holds it locked",
+        f"The database is unavailable: {cause}",
+        where=format_database_url(url),
+        hint="Check that it is running, that its disk is not full, and that no other process holds a lock.",
     )

@@ -1,4 +1,4 @@
-"""Deployments: the executions of plans. The newest of an app has its highest epoch."""
+"""SQL storage of deployments. An app's newest deployment has its highest epoch."""
 
 from datetime import datetime
 from typing import Any
@@ -6,166 +6,205 @@ from typing import Any
 from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
 
 from iarnet.errors import NotFound, StaleEpoch
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.app import App, AppStatus
-from iarnet.models.plan import Cause, Plan
-from iarnet.models.workflow_io import BeginInput, ChangeRequest, Deployment, DeploymentStatus, Failure, Progress
-from iarnet.store.apps import change_app, create_app, delete_app, read_app
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
+from iarnet.models.plan import ChangeCause, Plan
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.apps import create_app, delete_app, read_app, update_app
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.statements import find
+from iarnet.store.statements import select_rows
 from iarnet.store.tables import deployments
 
-STATUS: dict[Cause, AppStatus] = {"stop": "stopping", "delete": "deleting"}
-SUPERSEDED = Failure(
+_APP_STATUS_BY_CAUSE: dict[ChangeCause, AppStatus] = {"stop": "stopping", "delete": "deleting"}
+SUPERSEDED_FAILURE = DeploymentFailure(
     code="StaleEpoch",
-    message="superseded by a newer run",
-    hint="its workflow was terminated or reset; look at the newest deployment",
+    message="The deployment was superseded by a newer run.",
+    hint="Its workflow was terminated or reset. Check the latest deployment.",
 )
 
 _DEPLOYMENTS = select(*(column for column in deployments.c if column.name not in ("plan", "request")))
 _NEWEST_FIRST = _DEPLOYMENTS.order_by(deployments.c.number.desc()).limit(bindparam("limit"))
-_PROVEN = select(func.max(deployments.c.epoch)).where(deployments.c.status == "succeeded")
-_ALIVE = select(deployments.c.revision).where(deployments.c.status == "succeeded", deployments.c.revision > 0)
+_LAST_SUCCESSFUL_EPOCH = select(func.max(deployments.c.epoch)).where(deployments.c.status == "succeeded")
+_DEPLOYED_REVISIONS = select(deployments.c.revision).where(
+    deployments.c.status == "succeeded", deployments.c.revision > 0
+)
 _PLANS = select(deployments.c.plan)
 _REQUESTS = select(deployments.c.request)
-_CHANGE = update(deployments).where(deployments.c.id == bindparam("which"))
+_UPDATE = update(deployments).where(deployments.c.id == bindparam("deployment_id"))
 
 
-class Deployments:
+class SqlDeploymentRepository:
+    """SQL implementation of `DeploymentRepository`."""
+
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self._clock = clock
 
     async def begin(self, begin: BeginInput) -> Deployment:
+        """Insert the deployment and increment the app's epoch in one serializable transaction."""
         now = self._clock()
-        return await self._database.strictly(lambda connection: _begin(connection, begin, now))
+        return await self._database.write_serializable(lambda connection: _begin(connection, begin, now))
 
     async def finish(
-        self, deployment_id: str, status: DeploymentStatus, progress: Progress, failure: Failure | None
+        self,
+        deployment_id: str,
+        status: DeploymentStatus,
+        progress: DeploymentProgress,
+        failure: DeploymentFailure | None,
     ) -> None:
+        """Record the result and, after a successful deletion, delete the app."""
         now = self._clock()
 
         def work(connection: Connection) -> None:
             deployment = _read(connection, deployment_id)
             if deployment.status == status:
                 return
-            _refuse_superseded(connection, deployment)
+            _require_not_superseded(connection, deployment)
             values = {"status": status, "failure": failure, "finished_at": now}
             _update(connection, deployment_id, progress, **values)
             if deployment.cause == "delete" and status == "succeeded":
-                # Together: who knows of the end may make an app of this name, which this must not take along.
+                # Same transaction: a client that sees the result may re-create the app, which must not be deleted.
                 delete_app(connection, deployment.app)
 
-        await self._database.strictly(work)
+        await self._database.write_serializable(work)
 
-    async def deployment(self, deployment_id: str) -> Deployment:
+    async def get(self, deployment_id: str) -> Deployment:
+        """Read one deployment, or raise `NotFound`."""
         return await self._database.read(lambda connection: _read(connection, deployment_id))
 
-    async def run(self, run_id: str) -> Deployment | None:
-        return await self._database.read(lambda connection: _of_run(connection, run_id))
+    async def find_by_run(self, run_id: str) -> Deployment | None:
+        """Look up a deployment by its unique run ID."""
+        return await self._database.read(lambda connection: _find_by_run(connection, run_id))
 
-    async def deployments(self, app: str, limit: int = 50) -> list[Deployment]:
-        return await self._database.read(lambda c: [_deployment_of(row) for row in _newest(c, app, limit)])
+    async def list(self, app: str, limit: int = 50) -> list[Deployment]:
+        """Read an app's newest deployments, without their plans and requests."""
+        return await self._database.read(lambda c: [_row_to_deployment(row) for row in _select_newest(c, app, limit)])
 
-    async def proven(self, app: str) -> int:
-        return await self._database.read(lambda connection: find(connection, _PROVEN, app=app).scalar()) or 0
+    async def get_last_successful_epoch(self, app: str) -> int:
+        """Read the highest epoch of the successful deployments, or 0."""
+        return (
+            await self._database.read(
+                lambda connection: select_rows(connection, _LAST_SUCCESSFUL_EPOCH, app=app).scalar()
+            )
+            or 0
+        )
 
-    async def alive(self, app: str) -> set[int]:
-        return await self._database.read(lambda connection: {*find(connection, _ALIVE, app=app).scalars()})
+    async def get_deployed_revisions(self, app: str) -> set[int]:
+        """Read the revision numbers of the successful deployments."""
+        return await self._database.read(
+            lambda connection: {*select_rows(connection, _DEPLOYED_REVISIONS, app=app).scalars()}
+        )
 
     async def save_plan(self, deployment_id: str, plan: Plan) -> None:
+        """Update the deployment's `plan` and `revision` columns."""
         values = {"plan": plan, "revision": plan.revision}
 
         def work(connection: Connection) -> None:
-            if not connection.execute(_CHANGE, {"which": deployment_id, **values}).rowcount:
-                raise _no_deployment(deployment_id)
+            if not connection.execute(_UPDATE, {"deployment_id": deployment_id, **values}).rowcount:
+                raise _not_found_error(deployment_id)
 
         await self._database.write(work)
 
-    async def plan(self, deployment_id: str) -> Plan | None:
-        return await self._database.read(lambda connection: find(connection, _PLANS, id=deployment_id).scalar())
+    async def get_plan(self, deployment_id: str) -> Plan | None:
+        """Read only the deployment's plan."""
+        return await self._database.read(
+            lambda connection: select_rows(connection, _PLANS, id=deployment_id).scalar()
+        )
 
-    async def request(self, deployment_id: str) -> ChangeRequest | None:
-        return await self._database.read(lambda connection: find(connection, _REQUESTS, id=deployment_id).scalar())
+    async def get_request(self, deployment_id: str) -> ChangeRequest | None:
+        """Read only the deployment's request."""
+        return await self._database.read(
+            lambda connection: select_rows(connection, _REQUESTS, id=deployment_id).scalar()
+        )
 
 
 def _begin(connection: Connection, begin: BeginInput, now: datetime) -> Deployment:
-    if begun := _of_run(connection, begin.run_id):
-        return begun
-    app = _app_for(connection, begin, now)
-    newest = _newest(connection, begin.app).one_or_none()
+    if existing := _find_by_run(connection, begin.run_id):
+        return existing
+    app = _get_or_create_app(connection, begin, now)
+    newest = _select_newest(connection, begin.app).one_or_none()
     if newest and newest.status == "running":
-        _supersede(connection, _deployment_of(newest), now)
+        _supersede(connection, _row_to_deployment(newest), now)
     number = newest.number + 1 if newest else 1
     deployment = Deployment(
         id=f"{begin.app}.{number}",
         number=number,
         epoch=app.epoch + 1,
-        previous_revision=_to_go_back_to(app, newest),
+        previous_revision=_rollback_revision(app, newest),
         started_at=now,
         **begin.model_dump(exclude={"git", "request"}),
     )
-    values = {"epoch": deployment.epoch, "status": STATUS.get(begin.cause, "deploying"), "updated_at": now}
-    change_app(connection, app.name, values)
+    values = {
+        "epoch": deployment.epoch,
+        "status": _APP_STATUS_BY_CAUSE.get(begin.cause, "deploying"),
+        "updated_at": now,
+    }
+    update_app(connection, app.name, values)
     connection.execute(deployments.insert(), {**dict(deployment), "request": begin.request})
     return deployment
 
 
-def _to_go_back_to(app: App, newest: Row[Any] | None) -> int:
-    """What ran when the last change had ended: nothing once it is stopped, also if a start has failed since."""
+def _rollback_revision(app: App, newest: Row[Any] | None) -> int:
+    """Return the revision that ran after the last successful change; 0 after a stop, even if a start failed since."""
     if newest is None or newest.status == "succeeded":
         return 0 if newest and newest.cause == "stop" else app.revision
     return int(newest.previous_revision)
 
 
-def _app_for(connection: Connection, begin: BeginInput, now: datetime) -> App:
+def _get_or_create_app(connection: Connection, begin: BeginInput, now: datetime) -> App:
     if begin.git is None:
         return read_app(connection, begin.app)
     return create_app(connection, name=begin.app, git=begin.git, title="", now=now)
 
 
 def _supersede(connection: Connection, deployment: Deployment, now: datetime) -> None:
-    progress = Progress(app=deployment.app, deployment_id=deployment.id, status="failed", failure=SUPERSEDED)
-    _update(connection, deployment.id, progress, status="failed", failure=SUPERSEDED, finished_at=now)
+    progress = DeploymentProgress(
+        app=deployment.app, deployment_id=deployment.id, status="failed", failure=SUPERSEDED_FAILURE
+    )
+    _update(connection, deployment.id, progress, status="failed", failure=SUPERSEDED_FAILURE, finished_at=now)
 
 
-def _refuse_superseded(connection: Connection, deployment: Deployment) -> None:
-    newest = _newest(connection, deployment.app).one()
+def _require_not_superseded(connection: Connection, deployment: Deployment) -> None:
+    newest = _select_newest(connection, deployment.app).one()
     if newest.epoch > deployment.epoch:
         raise StaleEpoch(
-            f"deployment {deployment.id} was superseded by {newest.id}",
+            f"Deployment {deployment.id} was superseded by {newest.id}.",
             where=deployment.id,
-            hint="look at the newer one; this one has nothing more to say",
+            hint="Check the newer deployment.",
         )
 
 
-def _update(connection: Connection, deployment_id: str, progress: Progress, **values: Any) -> None:
+def _update(connection: Connection, deployment_id: str, progress: DeploymentProgress, **values: Any) -> None:
     if progress.revision:
         values["revision"] = progress.revision
-    connection.execute(_CHANGE, {"which": deployment_id, "progress": progress, **values})
+    connection.execute(_UPDATE, {"deployment_id": deployment_id, "progress": progress, **values})
 
 
 def _read(connection: Connection, deployment_id: str) -> Deployment:
-    row = find(connection, _DEPLOYMENTS, id=deployment_id).one_or_none()
+    row = select_rows(connection, _DEPLOYMENTS, id=deployment_id).one_or_none()
     if row is None:
-        raise _no_deployment(deployment_id)
-    return _deployment_of(row)
+        raise _not_found_error(deployment_id)
+    return _row_to_deployment(row)
 
 
-def _of_run(connection: Connection, run_id: str) -> Deployment | None:
-    row = find(connection, _DEPLOYMENTS, run_id=run_id).one_or_none()
-    return _deployment_of(row) if row else None
+def _find_by_run(connection: Connection, run_id: str) -> Deployment | None:
+    row = select_rows(connection, _DEPLOYMENTS, run_id=run_id).one_or_none()
+    return _row_to_deployment(row) if row else None
 
 
-def _newest(connection: Connection, app: str, limit: int = 1) -> Result[Any]:
-    return find(connection, _NEWEST_FIRST, {"limit": limit}, app=app)
+def _select_newest(connection: Connection, app: str, limit: int = 1) -> Result[Any]:
+    return select_rows(connection, _NEWEST_FIRST, {"limit": limit}, app=app)
 
 
-def _deployment_of(row: Row[Any]) -> Deployment:
+def _row_to_deployment(row: Row[Any]) -> Deployment:
     return Deployment(**row._mapping)
 
 
-def _no_deployment(deployment_id: str) -> NotFound:
+def _not_found_error(deployment_id: str) -> NotFound:
     return NotFound(
-        f"there is no deployment {deployment_id}", where=deployment_id, hint="list the deployments of its app"
+        f"Deployment {deployment_id} not found.",
+        where=deployment_id,
+        hint="List the app's deployments to see their IDs.",
     )

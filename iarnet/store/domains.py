@@ -1,4 +1,4 @@
-"""Domains, their certificates, and what proves them to an ACME server."""
+"""SQL storage of domains, certificates and ACME challenges."""
 
 from collections.abc import Callable
 from typing import Any
@@ -6,11 +6,11 @@ from typing import Any
 from sqlalchemy import Connection, select
 
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.domains import Certificate, Challenge, Domain
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.store import tables
 from iarnet.store.database import Database
-from iarnet.store.statements import find, remove, upsert
-from iarnet.store.traffic import raise_version
+from iarnet.store.statements import delete_rows, select_rows, upsert_row
+from iarnet.store.traffic import increment_traffic_version
 
 _DOMAINS = select(tables.domains.c.domain)
 _HOLDERS = select(tables.domains.c.app)
@@ -18,89 +18,107 @@ _CERTIFICATES = select(tables.certificates.c.certificate)
 _CHALLENGES = select(tables.challenges.c.challenge)
 
 
-class SqlDomains:
+class SqlDomainRepository:
+    """SQL implementation of `DomainRepository`. Results are sorted in Python, independent of the database locale."""
+
     def __init__(self, database: Database) -> None:
         self._database = database
 
     async def put(self, domain: Domain) -> None:
+        """Upsert a domain, unless another app owns the host."""
         await self._write(lambda connection: _put(connection, domain))
 
     async def get(self, host: str) -> Domain:
+        """Read one domain, or raise `NotFound`."""
         return await self._database.read(lambda connection: _get(connection, host))
 
     async def delete(self, host: str) -> None:
+        """Delete a domain. Foreign keys cascade to its certificate and challenges."""
+
         def work(connection: Connection) -> None:
-            if not remove(connection, tables.domains, host=host):
-                raise _missing(host)
+            if not delete_rows(connection, tables.domains, host=host):
+                raise _not_found_error(host)
 
         await self._write(work)
 
     async def set_problem(self, host: str, problem: str) -> None:
+        """Rewrite the domain's document with a new `problem`, if the domain exists."""
+
         def work(connection: Connection) -> None:
-            for domain in find(connection, _DOMAINS, host=host).scalars().all():
+            for domain in select_rows(connection, _DOMAINS, host=host).scalars().all():
                 _put(connection, domain.model_copy(update={"problem": problem}))
 
         await self._write(work)
 
     async def put_certificate(self, certificate: Certificate) -> None:
+        """Upsert the certificate of an existing domain."""
+
         def work(connection: Connection) -> None:
             _get(connection, certificate.host)
-            upsert(connection, tables.certificates, {"host": certificate.host}, {"certificate": certificate})
+            upsert_row(connection, tables.certificates, {"host": certificate.host}, {"certificate": certificate})
 
         await self._write(work)
 
-    async def certificate(self, host: str) -> Certificate | None:
-        return await self._database.read(lambda connection: find(connection, _CERTIFICATES, host=host).scalar())
+    async def get_certificate(self, host: str) -> Certificate | None:
+        """Read a host's certificate, or None."""
+        return await self._database.read(
+            lambda connection: select_rows(connection, _CERTIFICATES, host=host).scalar()
+        )
 
-    async def certificates(self) -> list[Certificate]:
-        found: list[Certificate] = await self._database.read(lambda c: [*find(c, _CERTIFICATES).scalars()])
+    async def list_certificates(self) -> list[Certificate]:
+        """Read all certificates, sorted by host."""
+        found: list[Certificate] = await self._database.read(lambda c: [*select_rows(c, _CERTIFICATES).scalars()])
         return sorted(found, key=lambda certificate: certificate.host)
 
-    async def put_challenge(self, challenge: Challenge) -> None:
+    async def put_challenge(self, challenge: AcmeChallenge) -> None:
+        """Upsert a challenge of an existing domain."""
         key = {"host": challenge.host, "token": challenge.token}
 
         def work(connection: Connection) -> None:
             _get(connection, challenge.host)
-            upsert(connection, tables.challenges, key, {"challenge": challenge})
+            upsert_row(connection, tables.challenges, key, {"challenge": challenge})
 
         await self._write(work)
 
-    async def challenges(self) -> list[Challenge]:
-        found: list[Challenge] = await self._database.read(lambda c: [*find(c, _CHALLENGES).scalars()])
+    async def list_challenges(self) -> list[AcmeChallenge]:
+        """Read all challenges, sorted by host and token."""
+        found: list[AcmeChallenge] = await self._database.read(lambda c: [*select_rows(c, _CHALLENGES).scalars()])
         return sorted(found, key=lambda challenge: (challenge.host, challenge.token))
 
     async def delete_challenges(self, host: str) -> None:
-        await self._write(lambda connection: remove(connection, tables.challenges, host=host))
+        """Delete all challenges of a host."""
+        await self._write(lambda connection: delete_rows(connection, tables.challenges, host=host))
 
     async def list(self, app: str | None = None) -> list[Domain]:
-        found: list[Domain] = await self._database.read(lambda c: [*find(c, _DOMAINS, app=app).scalars()])
+        """Read the domains of one app or all apps, sorted by host."""
+        found: list[Domain] = await self._database.read(lambda c: [*select_rows(c, _DOMAINS, app=app).scalars()])
         return sorted(found, key=lambda domain: domain.host)
 
     async def _write(self, work: Callable[[Connection], Any]) -> None:
         def versioned(connection: Connection) -> None:
-            raise_version(connection)
+            increment_traffic_version(connection)
             work(connection)
 
         await self._database.write(versioned)
 
 
 def _get(connection: Connection, host: str) -> Domain:
-    found: Domain | None = find(connection, _DOMAINS, host=host).scalar()
+    found: Domain | None = select_rows(connection, _DOMAINS, host=host).scalar()
     if found is None:
-        raise _missing(host)
+        raise _not_found_error(host)
     return found
 
 
 def _put(connection: Connection, domain: Domain) -> None:
-    holder = find(connection, _HOLDERS, host=domain.host).scalar()
+    holder = select_rows(connection, _HOLDERS, host=domain.host).scalar()
     if holder not in (None, domain.app):
         raise AlreadyExists(
-            f"the name {domain.host} is taken by {holder}",
+            f"The domain {domain.host} is already used by {holder}.",
             where=domain.host,
-            hint=f"choose another name, or remove it from {holder} first",
+            hint=f"Choose another domain, or remove it from {holder} first.",
         )
-    upsert(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
+    upsert_row(connection, tables.domains, {"host": domain.host}, {"app": domain.app, "domain": domain})
 
 
-def _missing(host: str) -> NotFound:
-    return NotFound(f"there is no domain {host}", where=host, hint="list the domains to see their names")
+def _not_found_error(host: str) -> NotFound:
+    return NotFound(f"Domain {host} not found.", where=host, hint="List the domains to see their names.")

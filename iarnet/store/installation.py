@@ -1,23 +1,26 @@
-"""Who this installation is."""
+"""SQL storage of the installation's identity."""
 
 from sqlalchemy import Connection, select
 
 from iarnet.store.database import Database
-from iarnet.store.statements import insert_once
+from iarnet.store.statements import insert_if_absent
 from iarnet.store.tables import installation
 
-_ONLY = 1
+_ROW_ID = 1
 
 
-class SqlInstallation:
+class SqlInstallationRepository:
+    """SQL implementation of `InstallationRepository`, on a single-row table."""
+
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def owner(self, proposed: str) -> str:
-        return await self._database.write(lambda connection: _owner(connection, proposed))
+    async def get_or_create_owner(self, proposed: str) -> str:
+        """Insert `proposed` if the table is empty, and return the stored owner."""
+        return await self._database.write(lambda connection: _get_or_create_owner(connection, proposed))
 
 
-def _owner(connection: Connection, proposed: str) -> str:
-    insert_once(connection, installation, {"only": _ONLY, "owner": proposed})
+def _get_or_create_owner(connection: Connection, proposed: str) -> str:
+    insert_if_absent(connection, installation, {"only": _ROW_ID, "owner": proposed})
     owner: str = connection.scalars(select(installation.c.owner)).one()
     return owner

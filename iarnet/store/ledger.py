@@ -1,4 +1,4 @@
-"""The ledger: reserve, then use. Every call is one transaction that runs as if it were alone."""
+"""SQL implementation of the resource ledger. Resources are reserved before use, in serializable transactions."""
 
 from collections.abc import Collection, Iterable
 from datetime import datetime
@@ -7,169 +7,196 @@ from typing import Any
 from sqlalchemy import Connection, Row, and_, bindparam, delete, func, not_, or_, select, update
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
-from iarnet.models.lease import Lease, Place
+from iarnet.models.lease import HostPort, Lease
 from iarnet.models.quantity import format_millis, format_size
 from iarnet.models.resources import Resources
 from iarnet.store import tables
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.statements import find, remove
+from iarnet.store.statements import delete_rows, select_rows
 
-COUNTED = ("memory_bytes", "storage_bytes", "gpu_millis")
-"""What is counted. CPU is not: placement scores it."""
+_ENFORCED_RESOURCES = ("memory_bytes", "storage_bytes", "gpu_millis")
+"""CPU is not enforced; it only affects placement scores."""
 
 _lease = tables.leases.c
 _port = tables.ports.c
 
-_COUNTS = or_(_lease.state == "active", _lease.expires_at.is_(None), _lease.expires_at > bindparam("now"))
+_UNEXPIRED = or_(_lease.state == "active", _lease.expires_at.is_(None), _lease.expires_at > bindparam("now"))
 _SUMS = [func.coalesce(func.sum(_lease[key]), 0).label(key) for key in Resources.model_fields]
-_AMONG = _lease.id.in_(bindparam("ids"))
+_ID_IN = _lease.id.in_(bindparam("ids"))
 
-_LEASES = select(tables.leases).where(_COUNTS).order_by(_lease.id)
-_HELD = select(tables.leases).where(_COUNTS, _AMONG)
-_RESERVED = select(_lease.provider_id, *_SUMS).where(_COUNTS).group_by(_lease.provider_id)
-_OTHERS = select(*_SUMS).where(not_(_AMONG))
-_ACTIVATE = update(tables.leases).where(_lease.id == bindparam("which")).values(state="active", expires_at=None)
-_RELEASE = delete(tables.leases).where(_AMONG)
-_EXPIRE = delete(tables.leases).where(_lease.provider_id.in_(bindparam("providers")), not_(_COUNTS))
+_LEASES = select(tables.leases).where(_UNEXPIRED).order_by(_lease.id)
+_HELD = select(tables.leases).where(_UNEXPIRED, _ID_IN)
+_RESERVED = select(_lease.provider_id, *_SUMS).where(_UNEXPIRED).group_by(_lease.provider_id)
+_SUM_OF_OTHERS = select(*_SUMS).where(not_(_ID_IN))
+_ACTIVATE = update(tables.leases).where(_lease.id == bindparam("lease_id")).values(state="active", expires_at=None)
+_RELEASE = delete(tables.leases).where(_ID_IN)
+_EXPIRE = delete(tables.leases).where(_lease.provider_id.in_(bindparam("providers")), not_(_UNEXPIRED))
 
 _PORTS = select(tables.ports).order_by(_port.port, _port.transport)
 
 
-class SqlLedger:
+class SqlResourceLedger:
+    """SQL implementation of `ResourceLedger`."""
+
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self._clock = clock
 
     async def reserve(self, leases: list[Lease], limits: dict[str, Resources]) -> None:
-        asked = {lease.id: lease for lease in leases}
-        _refuse_without_limit(asked.values(), limits)
-        if not asked:
+        """Delete expired leases, check the limits and write the new leases in one transaction."""
+        requested = {lease.id: lease for lease in leases}
+        _require_limits(requested.values(), limits)
+        if not requested:
             return
         now = self._clock()
-        await self._database.strictly(lambda connection: _reserve(connection, asked, limits, now))
+        await self._database.write_serializable(lambda connection: _reserve(connection, requested, limits, now))
 
     async def activate(self, lease_id: str) -> None:
-        await self._database.strictly(lambda connection: activate(connection, lease_id))
+        """Clear a lease's expiry time, or raise `NotFound`."""
+        await self._database.write_serializable(lambda connection: activate_lease(connection, lease_id))
 
     async def release(self, lease_ids: list[str]) -> None:
-        await self._database.strictly(lambda connection: release(connection, lease_ids))
+        """Delete the leases with these IDs."""
+        await self._database.write_serializable(lambda connection: release_leases(connection, lease_ids))
 
-    async def leases(self, provider_id: str | None = None, app: str | None = None) -> list[Lease]:
+    async def list_leases(self, provider_id: str | None = None, app: str | None = None) -> list[Lease]:
+        """Read the unexpired leases, ordered by ID."""
         now = {"now": self._clock()}
         return await self._database.read(
-            lambda c: [_lease_of(row) for row in find(c, _LEASES, now, provider_id=provider_id, app=app)]
+            lambda c: [_row_to_lease(row) for row in select_rows(c, _LEASES, now, provider_id=provider_id, app=app)]
         )
 
-    async def reserved(self) -> dict[str, Resources]:
+    async def sum_reserved(self) -> dict[str, Resources]:
+        """Sum the unexpired leases by provider."""
         now = {"now": self._clock()}
-        return await self._database.read(lambda c: {row.provider_id: _summed(row) for row in find(c, _RESERVED, now)})
+        return await self._database.read(
+            lambda c: {row.provider_id: _row_to_resources(row) for row in select_rows(c, _RESERVED, now)}
+        )
 
     async def claim_port(
-        self, provider_id: str, app: str, key: str, place: Place, given_up: Collection[str] = ()
+        self, provider_id: str, app: str, key: str, host_port: HostPort, released_keys: Collection[str] = ()
     ) -> bool:
-        port, transport = place
+        """Check the port's holder and replace the key's claim in one transaction."""
+        port, transport = host_port
         claim = {"provider_id": provider_id, "app": app, "key": key, "port": port, "transport": transport}
-        return await self._database.strictly(lambda connection: _claim(connection, claim, given_up))
+        return await self._database.write_serializable(lambda connection: _claim(connection, claim, released_keys))
 
-    async def ports(self, provider_id: str) -> dict[Place, tuple[str, str]]:
+    async def list_ports(self, provider_id: str) -> dict[HostPort, tuple[str, str]]:
+        """Read a provider's port claims, ordered by port."""
         return await self._database.read(
             lambda c: {
-                (row.port, row.transport): (row.app, row.key) for row in find(c, _PORTS, provider_id=provider_id)
+                (row.port, row.transport): (row.app, row.key)
+                for row in select_rows(c, _PORTS, provider_id=provider_id)
             }
         )
 
     async def release_ports(self, app: str, keep: set[tuple[str, str]] | None = None) -> None:
-        kept = [and_(_port.provider_id == provider, _port.key == key) for provider, key in sorted(keep or ())]
-        gone = delete(tables.ports).where(_port.app == app, *(not_(one) for one in kept))
-        await self._database.strictly(lambda connection: connection.execute(gone))
+        """Delete an app's port claims, except those in `keep`."""
+        retained = [and_(_port.provider_id == provider, _port.key == key) for provider, key in sorted(keep or ())]
+        statement = delete(tables.ports).where(_port.app == app, *(not_(one) for one in retained))
+        await self._database.write_serializable(lambda connection: connection.execute(statement))
 
 
-def activate(connection: Connection, lease_id: str) -> None:
-    """Also while others reserve: an expired one that is still there may come back, and whoever reserves on its
-    provider removes it first, so that one of the two waits for the other and then sees what it did."""
-    if not connection.execute(_ACTIVATE, {"which": lease_id}).rowcount:
+def activate_lease(connection: Connection, lease_id: str) -> None:
+    """Activate a lease in the caller's transaction, or raise `NotFound`.
+
+    An expired lease can be activated as long as its row exists. This is safe because a concurrent reservation on the
+    provider first deletes expired rows, so one transaction waits for the other and sees its result.
+    """
+    if not connection.execute(_ACTIVATE, {"lease_id": lease_id}).rowcount:
         raise NotFound(
-            f"there is no lease {lease_id}, or it expired and others have reserved since",
+            f"Lease {lease_id} not found. It may have expired and been replaced by another reservation.",
             where=lease_id,
-            hint="reserve again: the room may belong to somebody else by now",
+            hint="Reserve the capacity again; it may have been allocated to another app.",
         )
 
 
-def release(connection: Connection, lease_ids: Collection[str]) -> None:
+def release_leases(connection: Connection, lease_ids: Collection[str]) -> None:
+    """Delete leases in the caller's transaction."""
     connection.execute(_RELEASE, {"ids": lease_ids})
 
 
-def _reserve(connection: Connection, asked: dict[str, Lease], limits: dict[str, Resources], now: datetime) -> None:
-    provider_ids = sorted({lease.provider_id for lease in asked.values()})
+def _reserve(
+    connection: Connection, requested: dict[str, Lease], limits: dict[str, Resources], now: datetime
+) -> None:
+    provider_ids = sorted({lease.provider_id for lease in requested.values()})
     connection.execute(_EXPIRE, {"providers": provider_ids, "now": now})
-    held = {row.id: _lease_of(row) for row in connection.execute(_HELD, {"ids": asked, "now": now})}
-    _refuse_foreign(asked, held)
+    held = {row.id: _row_to_lease(row) for row in connection.execute(_HELD, {"ids": requested, "now": now})}
+    _require_same_app(requested, held)
     for provider_id in provider_ids:
-        others = _summed(find(connection, _OTHERS, {"ids": asked}, provider_id=provider_id).one())
-        new = [lease for lease in asked.values() if lease.provider_id == provider_id]
+        others = _row_to_resources(
+            select_rows(connection, _SUM_OF_OTHERS, {"ids": requested}, provider_id=provider_id).one()
+        )
+        new = [lease for lease in requested.values() if lease.provider_id == provider_id]
         old = [lease for lease in held.values() if lease.provider_id == provider_id]
-        _refuse_without_room(provider_id, others, old=old, new=new, limit=limits[provider_id])
-    release(connection, asked)
+        _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id])
+    release_leases(connection, requested)
     connection.execute(
-        tables.leases.insert(), [_row_of(_still_active(lease, held.get(lease.id))) for lease in asked.values()]
+        tables.leases.insert(),
+        [_lease_to_row(_preserve_active_state(lease, held.get(lease.id))) for lease in requested.values()],
     )
 
 
-def _refuse_foreign(asked: dict[str, Lease], held: dict[str, Lease]) -> None:
-    """`a` with the component `b-c` and `a-b` with `c` have instances of the same name."""
+def _require_same_app(requested: dict[str, Lease], held: dict[str, Lease]) -> None:
+    """Reject name collisions: app `a` with component `b-c` and app `a-b` with `c` share instance names."""
     for id, lease in held.items():
-        if lease.app != asked[id].app:
+        if lease.app != requested[id].app:
             raise SpecMismatch(
-                f"{id} is an instance of {lease.app}",
+                f"The instance name {id} is already used by {lease.app}.",
                 where=id,
-                component=asked[id].component,
-                hint=f"give {asked[id].app}, or its component {asked[id].component}, another name",
+                component=requested[id].component,
+                hint=f"Rename the app {requested[id].app} or its component {requested[id].component}.",
             )
 
 
-def _summed(row: Row[Any]) -> Resources:
+def _row_to_resources(row: Row[Any]) -> Resources:
     return Resources(**{key: int(row._mapping[key]) for key in Resources.model_fields})
 
 
-def _claim(connection: Connection, claim: dict[str, Any], given_up: Collection[str]) -> bool:
-    place = {key: claim[key] for key in ("provider_id", "port", "transport")}
-    holder = find(connection, _PORTS, **place).one_or_none()
-    if holder and holder.app == claim["app"] and holder.key in given_up:
-        remove(connection, tables.ports, **place)
+def _claim(connection: Connection, claim: dict[str, Any], released_keys: Collection[str]) -> bool:
+    port_key = {key: claim[key] for key in ("provider_id", "port", "transport")}
+    holder = select_rows(connection, _PORTS, **port_key).one_or_none()
+    if holder and holder.app == claim["app"] and holder.key in released_keys:
+        delete_rows(connection, tables.ports, **port_key)
     elif holder:
         return (holder.app, holder.key) == (claim["app"], claim["key"])
-    remove(connection, tables.ports, provider_id=claim["provider_id"], app=claim["app"], key=claim["key"])
+    delete_rows(connection, tables.ports, provider_id=claim["provider_id"], app=claim["app"], key=claim["key"])
     connection.execute(tables.ports.insert(), claim)
     return True
 
 
-def _refuse_without_limit(asked: Iterable[Lease], limits: dict[str, Resources]) -> None:
-    for lease in asked:
+def _require_limits(requested: Iterable[Lease], limits: dict[str, Resources]) -> None:
+    for lease in requested:
         if lease.provider_id not in limits:
             raise InvalidInput(
-                f"no limit is given for provider {lease.provider_id}",
+                f"No resource limit was given for provider {lease.provider_id}.",
                 where=lease.id,
-                hint="pass what each provider of the leases has for us",
+                hint="Pass the allocatable resources of every provider in the leases.",
             )
 
 
-def _refuse_without_room(
+def _require_capacity(
     provider_id: str, others: Resources, *, old: list[Lease], new: list[Lease], limit: Resources
 ) -> None:
-    """What one holds already is never refused: repeating a call succeeds even when the limit has shrunk."""
+    """Reject leases that exceed the limit.
+
+    Resources already held pass, so a retry succeeds even if the limit shrank.
+    """
     before, after = _sum(old), _sum(new)
-    for key in COUNTED:
-        wanted, free = getattr(after, key), getattr(limit, key) - getattr(others, key)
-        if wanted > max(free, getattr(before, key)):
-            shown = format_millis if key.endswith("millis") else format_size
-            size = f"{shown(wanted)} asked, {shown(max(0, free))} free of {shown(getattr(limit, key))}"
+    for key in _ENFORCED_RESOURCES:
+        needed, free = getattr(after, key), getattr(limit, key) - getattr(others, key)
+        if needed > max(free, getattr(before, key)):
+            format_amount = format_millis if key.endswith("millis") else format_size
+            requested, available, total = map(format_amount, (needed, max(0, free), getattr(limit, key)))
+            size = f"{requested} requested, {available} free of {total}"
             raise InsufficientCapacity(
-                f"{provider_id} is short of {key.partition('_')[0]}: {size}",
+                f"{provider_id} has insufficient {key.partition('_')[0]}: {size}.",
                 where=provider_id,
                 component=next(lease.component for lease in new if getattr(lease.resources, key)),
-                hint="Ask for less, stop something there, or add a provider. What is replaced keeps its room until"
-                " its successor is healthy; `iarnet stop` before the deployment frees it.",
+                hint="Request fewer resources, stop another app, or add a provider. A replaced instance "
+                "keeps its reservation until its replacement is healthy; run `iarnet stop` before "
+                "deploying to free it.",
             )
 
 
@@ -177,18 +204,18 @@ def _sum(leases: Iterable[Lease]) -> Resources:
     return sum((lease.resources for lease in leases), Resources())
 
 
-def _still_active(lease: Lease, held: Lease | None) -> Lease:
-    """A repeated reservation doesn't make a lease that is in use expire."""
+def _preserve_active_state(lease: Lease, held: Lease | None) -> Lease:
+    """Keep an active lease active when it is reserved again."""
     if held is None or held.state == "reserved":
         return lease
     return lease.model_copy(update={"state": "active", "expires_at": None})
 
 
-def _lease_of(row: Row[Any]) -> Lease:
+def _row_to_lease(row: Row[Any]) -> Lease:
     values = dict(row._mapping)
     resources = Resources(**{key: values.pop(key) for key in Resources.model_fields})
     return Lease(**values, resources=resources)
 
 
-def _row_of(lease: Lease) -> dict[str, Any]:
+def _lease_to_row(lease: Lease) -> dict[str, Any]:
     return lease.model_dump(exclude={"resources"}) | lease.resources.model_dump()

@@ -1,4 +1,4 @@
-"""PostgreSQL: nodes on several hosts."""
+"""PostgreSQL backend, for nodes on several hosts."""
 
 import asyncio
 import time
@@ -11,84 +11,91 @@ from sqlalchemy.exc import DBAPIError, InvalidatePoolError
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.errors import StoreUnavailable
-from iarnet.store.database import INSERT, explained, location, sqlstate
+from iarnet.store.database import DIALECT_INSERT_OPTION, format_database_url, get_sqlstate, translate_database_errors
 
 T = TypeVar("T")
 
-ATTEMPTS = 20
-COLLISIONS = {"40001", "40P01", "23505"}
-"""serialization_failure, deadlock_detected, and a unique_violation by a row that was not there when `work` looked.
+MAX_TRANSACTION_ATTEMPTS = 20
+_CONFLICT_SQLSTATES = {"40001", "40P01", "23505"}
+"""serialization_failure, deadlock_detected, and unique_violation caused by a concurrent insert.
 
-Nothing has happened, and it may well succeed when it is repeated.
+The transaction had no effect and may succeed on retry.
 """
 
 
-CONNECTIONS = 10
-"""Of each process, and never more: one that is opened for a moment costs as much as ten transactions."""
-_FRESH_S = 1.0
+POOL_SIZE = 10
+"""Connections per process, without overflow: a temporary connection costs as much as ten transactions."""
+_PING_AFTER_IDLE_S = 1.0
 
 
-class Postgresql:
-    """Fulfils `Database`. Belongs to the event loop that first uses it."""
+class PostgresDatabase:
+    """`Database` on PostgreSQL. It is bound to the event loop that first uses it."""
 
     def __init__(self, url: URL) -> None:
         self._url = url
-        pool = {"pool_size": CONNECTIONS, "max_overflow": 0}
-        self._engine = create_async_engine(url, execution_options={INSERT: insert}, **pool)
-        _ask_when_idle(self._engine.sync_engine)
-        self._reading = self._engine.execution_options(isolation_level="AUTOCOMMIT")
-        self._strict = self._engine.execution_options(isolation_level="SERIALIZABLE")
-        # What collides is thrown away, so the strict ones of this process go one after the other.
-        self._turn = asyncio.Lock()
+        pool = {"pool_size": POOL_SIZE, "max_overflow": 0}
+        self._engine = create_async_engine(url, execution_options={DIALECT_INSERT_OPTION: insert}, **pool)
+        _ping_idle_connections(self._engine.sync_engine)
+        self._autocommit = self._engine.execution_options(isolation_level="AUTOCOMMIT")
+        self._serializable = self._engine.execution_options(isolation_level="SERIALIZABLE")
+        # Conflicting transactions are wasted work, so this process runs its serializable ones one at a time.
+        self._serializable_lock = asyncio.Lock()
 
     async def read(self, work: Callable[[Connection], T]) -> T:
-        """Each statement sees what was there when it began, as in a transaction that is READ COMMITTED."""
-        with explained(self._url):
-            async with self._reading.connect() as connection:
+        """Run `work` in autocommit mode. Each statement sees its own snapshot, as in READ COMMITTED."""
+        with translate_database_errors(self._url):
+            async with self._autocommit.connect() as connection:
                 return await connection.run_sync(work)
 
     async def write(self, work: Callable[[Connection], T]) -> T:
-        """READ COMMITTED."""
-        with explained(self._url):
+        """Run `work` in a READ COMMITTED transaction."""
+        with translate_database_errors(self._url):
             async with self._engine.begin() as connection:
                 return await connection.run_sync(work)
 
-    async def strictly(self, work: Callable[[Connection], T]) -> T:
-        """SERIALIZABLE; repeated when it collides with another process. Raises `StoreUnavailable` after 20 times."""
-        with explained(self._url):
-            async with self._turn:
-                for attempt in range(ATTEMPTS):
+    async def write_serializable(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` in a SERIALIZABLE transaction, retrying on conflicts with other processes.
+
+        Raises:
+            StoreUnavailable: All 20 attempts conflicted.
+        """
+        with translate_database_errors(self._url):
+            async with self._serializable_lock:
+                for attempt in range(MAX_TRANSACTION_ATTEMPTS):
                     try:
-                        async with self._strict.begin() as connection:
+                        async with self._serializable.begin() as connection:
                             return await connection.run_sync(work)
                     except DBAPIError as error:
-                        if sqlstate(error) not in COLLISIONS:
+                        if get_sqlstate(error) not in _CONFLICT_SQLSTATES:
                             raise
                     await asyncio.sleep(min(0.1, 0.002 * 2**attempt))
         raise StoreUnavailable(
-            f"a transaction collided with others {ATTEMPTS} times in a row",
-            where=location(self._url),
-            hint="try again; if it persists, look for what holds a transaction open on this database",
+            f"A transaction conflicted with concurrent transactions {MAX_TRANSACTION_ATTEMPTS} times in a row.",
+            where=format_database_url(self._url),
+            hint="Try again. If the problem persists, check the database for long-running transactions.",
         )
 
     async def aclose(self) -> None:
+        """Dispose of the connection pool."""
         await self._engine.dispose()
 
 
-def _ask_when_idle(engine: Engine) -> None:
-    """Whether a connection is still there. SQLAlchemy's own `pool_pre_ping` asks before each transaction, and takes
-    longer than most of them."""
+def _ping_idle_connections(engine: Engine) -> None:
+    """Ping a connection on checkout only if it has been idle.
 
-    def note(_connection: Any, record: Any) -> None:
+    SQLAlchemy's `pool_pre_ping` pings before every transaction, which takes longer than most transactions.
+    """
+
+    def record_use(_connection: Any, record: Any) -> None:
         record.info["used_at"] = time.monotonic()
 
-    def ask(connection: Any, record: Any, _proxy: Any) -> None:
-        if time.monotonic() - record.info.get("used_at", time.monotonic()) < _FRESH_S:
+    def ping(connection: Any, record: Any, _proxy: Any) -> None:
+        if time.monotonic() - record.info.get("used_at", time.monotonic()) < _PING_AFTER_IDLE_S:
             return
         try:
             engine.dialect.do_ping(connection)
         except engine.dialect.loaded_dbapi.Error as error:
             raise InvalidatePoolError from error
 
-    event.listen(engine, "checkin", note)
-    event.listen(engine, "checkout", ask)
+    event.listen(engine, "checkin", record_use)
+    event.listen(engine, "checkout", ping)

@@ -1,4 +1,4 @@
-"""Providers: what the user registered, and what was last seen of each."""
+"""SQL storage of provider registrations and last observed states."""
 
 from typing import Any
 
@@ -6,66 +6,75 @@ from sqlalchemy import Connection, bindparam, select, update
 
 from iarnet.errors import AlreadyExists
 from iarnet.models.provider import ProviderRegistration, ProviderState
-from iarnet.store.base import AHEAD
+from iarnet.store.base import MAX_CLOCK_SKEW
 from iarnet.store.database import Database
-from iarnet.store.statements import excluded, find, insert_once, remove, upsert
+from iarnet.store.statements import delete_rows, excluded_columns, insert_if_absent, select_rows, upsert_row
 from iarnet.store.tables import provider_states, registrations
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
-_NOT_OLDER = provider_states.c.seen_at <= excluded(provider_states).seen_at
-_REPLACE_AHEAD = update(provider_states).where(
-    provider_states.c.id == bindparam("which"), provider_states.c.seen_at > bindparam("latest")
+_NOT_OLDER = provider_states.c.seen_at <= excluded_columns(provider_states).seen_at
+_REPLACE_FUTURE_STATE = update(provider_states).where(
+    provider_states.c.id == bindparam("provider_id"), provider_states.c.seen_at > bindparam("latest")
 )
 
 
-class SqlProviderRows:
+class SqlProviderRepository:
+    """SQL implementation of `ProviderRepository`."""
+
     def __init__(self, database: Database) -> None:
         self._database = database
 
     async def register(self, registration: ProviderRegistration) -> None:
+        """Insert a registration. Repeating an identical one succeeds."""
         values = {"id": registration.id, "registration": registration}
 
         def work(connection: Connection) -> Any:
-            insert_once(connection, registrations, values)
-            return find(connection, _REGISTRATIONS, id=registration.id).scalar()
+            insert_if_absent(connection, registrations, values)
+            return select_rows(connection, _REGISTRATIONS, id=registration.id).scalar()
 
         if await self._database.write(work) != registration:
             raise AlreadyExists(
-                f"the provider id {registration.id} is taken by another registration",
+                f"The provider ID {registration.id} is already registered with other settings.",
                 where=registration.id,
-                hint="choose another id, or remove that provider first",
+                hint="Choose another ID, or remove that provider first.",
             )
 
-    async def registrations(self) -> list[ProviderRegistration]:
-        return await self._database.read(lambda connection: [*find(connection, _REGISTRATIONS).scalars()])
+    async def list_registrations(self) -> list[ProviderRegistration]:
+        """Read all registrations, ordered by ID."""
+        return await self._database.read(lambda connection: [*select_rows(connection, _REGISTRATIONS).scalars()])
 
     async def unregister(self, provider_id: str) -> None:
+        """Delete the registration and the state in one transaction."""
+
         def work(connection: Connection) -> None:
             for table in (registrations, provider_states):
-                remove(connection, table, id=provider_id)
+                delete_rows(connection, table, id=provider_id)
 
         await self._database.write(work)
 
     async def save_state(self, state: ProviderState) -> None:
+        """Upsert a state if it is the newest, or if the stored one is dated implausibly far ahead."""
         values = {"state": state, "seen_at": state.seen_at}
-        ahead = {"which": state.info.id, "latest": state.seen_at + AHEAD}
+        future_filter = {"provider_id": state.info.id, "latest": state.seen_at + MAX_CLOCK_SKEW}
 
         def work(connection: Connection) -> None:
-            if not upsert(connection, provider_states, {"id": state.info.id}, values, _NOT_OLDER):
-                connection.execute(_REPLACE_AHEAD, ahead | values)
+            if not upsert_row(connection, provider_states, {"id": state.info.id}, values, _NOT_OLDER):
+                connection.execute(_REPLACE_FUTURE_STATE, future_filter | values)
 
         await self._database.write(work)
 
-    async def claim(self, state: ProviderState) -> str:
+    async def claim_home(self, state: ProviderState) -> str:
+        """Insert the state if there is none, and return the stored owning node."""
         values = {"id": state.info.id, "state": state, "seen_at": state.seen_at}
 
         def work(connection: Connection) -> str:
-            insert_once(connection, provider_states, values)
-            held: ProviderState = find(connection, _STATES, id=state.info.id).scalar_one()
-            return held.info.home
+            insert_if_absent(connection, provider_states, values)
+            stored: ProviderState = select_rows(connection, _STATES, id=state.info.id).scalar_one()
+            return stored.info.home
 
         return await self._database.write(work)
 
-    async def states(self) -> list[ProviderState]:
-        return await self._database.read(lambda connection: [*find(connection, _STATES).scalars()])
+    async def list_states(self) -> list[ProviderState]:
+        """Read all states, ordered by provider ID."""
+        return await self._database.read(lambda connection: [*select_rows(connection, _STATES).scalars()])

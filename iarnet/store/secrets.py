@@ -1,36 +1,42 @@
-"""Sealed values by name. Sealing and opening them is `iarnet.secrets`' work."""
+"""SQL storage of encrypted secret values. Encryption is done by `iarnet.secrets`."""
 
 from sqlalchemy import ColumnElement, delete, func, select
 
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.statements import find, upsert
+from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import secrets
 
-_SEALED = select(secrets.c.sealed)
+_CIPHERTEXT = select(secrets.c.sealed)
 
 
-class SqlSecretRows:
+class SqlSecretRepository:
+    """SQL implementation of `SecretRepository`."""
+
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
         self._clock = clock
 
-    async def put(self, name: str, sealed: bytes) -> None:
-        values = {"sealed": sealed, "written_at": self._clock()}
-        await self._database.write(lambda connection: upsert(connection, secrets, {"name": name}, values))
+    async def put(self, name: str, ciphertext: bytes) -> None:
+        """Upsert an encrypted value, with the current time."""
+        values = {"sealed": ciphertext, "written_at": self._clock()}
+        await self._database.write(lambda connection: upsert_row(connection, secrets, {"name": name}, values))
 
     async def get(self, name: str) -> bytes | None:
-        return await self._database.read(lambda connection: find(connection, _SEALED, name=name).scalar())
+        """Read an encrypted value, or None."""
+        return await self._database.read(lambda connection: select_rows(connection, _CIPHERTEXT, name=name).scalar())
 
     async def delete(self, prefix: str) -> None:
-        which = delete(secrets).where(_begins_with(prefix))
-        await self._database.write(lambda connection: connection.execute(which))
+        """Delete the rows whose names start with `prefix`."""
+        statement = delete(secrets).where(_has_prefix(prefix))
+        await self._database.write(lambda connection: connection.execute(statement))
 
-    async def names(self, prefix: str = "") -> list[str]:
-        query = select(secrets.c.name).where(_begins_with(prefix)).order_by(secrets.c.name)
+    async def list_names(self, prefix: str = "") -> list[str]:
+        """Read the names that start with `prefix`, in order."""
+        query = select(secrets.c.name).where(_has_prefix(prefix)).order_by(secrets.c.name)
         return await self._database.read(lambda connection: list(connection.scalars(query)))
 
 
-def _begins_with(prefix: str) -> ColumnElement[bool]:
-    """Not LIKE, which ignores case on SQLite and reads `_` as any letter."""
+def _has_prefix(prefix: str) -> ColumnElement[bool]:
+    """Match a prefix without LIKE, which ignores case on SQLite and treats `_` as a wildcard."""
     return func.substr(secrets.c.name, 1, len(prefix)) == prefix

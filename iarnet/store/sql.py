@@ -1,32 +1,37 @@
-"""The store on SQLAlchemy."""
+"""The SQLAlchemy implementation of the store."""
 
-from iarnet.store.apps import SqlApps
+from iarnet.store.apps import SqlAppRepository
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
-from iarnet.store.domains import SqlDomains
-from iarnet.store.facts import SqlFacts
-from iarnet.store.installation import SqlInstallation
-from iarnet.store.instances import SqlInstances
-from iarnet.store.ledger import SqlLedger
-from iarnet.store.providers import SqlProviderRows
-from iarnet.store.secrets import SqlSecretRows
-from iarnet.store.traffic import SqlTraffic
+from iarnet.store.deployments import SqlDeploymentRepository
+from iarnet.store.domains import SqlDomainRepository
+from iarnet.store.events import SqlEventRepository
+from iarnet.store.installation import SqlInstallationRepository
+from iarnet.store.instances import SqlInstanceRepository
+from iarnet.store.ledger import SqlResourceLedger
+from iarnet.store.providers import SqlProviderRepository
+from iarnet.store.revisions import SqlRevisionRepository
+from iarnet.store.secrets import SqlSecretRepository
+from iarnet.store.traffic import SqlTrafficRepository
 
 
 class SqlStore:
-    """Fulfils `iarnet.store.base.Store`. Belongs to the event loop that first uses it."""
+    """`Store` on a SQL database. It is bound to the event loop that first uses it."""
 
     def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
-        self.apps = SqlApps(database, clock)
-        self.facts = SqlFacts(database, clock)
-        self.instances = SqlInstances(database, clock)
-        self.providers = SqlProviderRows(database)
-        self.ledger = SqlLedger(database, clock)
-        self.traffic = SqlTraffic(database)
-        self.domains = SqlDomains(database)
-        self.installation = SqlInstallation(database)
-        self.secrets = SqlSecretRows(database, clock)
+        self.apps = SqlAppRepository(database, clock)
+        self.deployments = SqlDeploymentRepository(database, clock)
+        self.revisions = SqlRevisionRepository(database, clock)
+        self.events = SqlEventRepository(database, clock)
+        self.instances = SqlInstanceRepository(database, clock)
+        self.providers = SqlProviderRepository(database)
+        self.ledger = SqlResourceLedger(database, clock)
+        self.traffic = SqlTrafficRepository(database)
+        self.domains = SqlDomainRepository(database)
+        self.installation = SqlInstallationRepository(database)
+        self.secrets = SqlSecretRepository(database, clock)
 
     async def aclose(self) -> None:
+        """Close the underlying database."""
         await self._database.aclose()

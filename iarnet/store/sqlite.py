@@ -1,4 +1,4 @@
-"""SQLite: one file, one host, any number of processes on it."""
+"""SQLite backend, for any number of processes on one host."""
 
 import asyncio
 import sqlite3
@@ -10,57 +10,60 @@ from typing import Any, TypeVar
 from sqlalchemy import URL, Connection, create_engine, event
 from sqlalchemy.dialects.sqlite import insert
 
-from iarnet.store.database import INSERT, explained
+from iarnet.store.database import DIALECT_INSERT_OPTION, translate_database_errors
 
 T = TypeVar("T")
 
-READERS = 4
+_READER_THREADS = 4
 
 
-class Sqlite:
-    """Fulfils `Database`.
+class SqliteDatabase:
+    """`Database` on a SQLite file in WAL mode, in which readers do not wait for writers.
 
-    Writers of this process queue for one thread, first come, first served: SQLite's own queue is a poll with
-    growing sleeps. Readers don't wait for them (WAL).
+    This process's writes queue in order for a single thread, because SQLite's own busy handler polls with growing
+    sleeps.
     """
 
     def __init__(self, url: URL, busy_timeout_s: float = 5.0) -> None:
-        """`busy_timeout_s`: how long a writer waits for one in another process."""
+        """Open the database. `busy_timeout_s` is how long a write waits for another process's write."""
         self._url = url
         self._busy_timeout_s = busy_timeout_s
         options = {"timeout": busy_timeout_s, "isolation_level": None, "check_same_thread": False}
-        pool = {"pool_size": READERS + 1, "max_overflow": 0}
-        self._engine = create_engine(url, connect_args=options, execution_options={INSERT: insert}, **pool)
+        pool = {"pool_size": _READER_THREADS + 1, "max_overflow": 0}
+        self._engine = create_engine(
+            url, connect_args=options, execution_options={DIALECT_INSERT_OPTION: insert}, **pool
+        )
         event.listen(self._engine, "connect", self._prepare)
         self._writer = ThreadPoolExecutor(1, thread_name_prefix="store-writer")
-        self._readers = ThreadPoolExecutor(READERS, thread_name_prefix="store-reader")
+        self._readers = ThreadPoolExecutor(_READER_THREADS, thread_name_prefix="store-reader")
 
     async def read(self, work: Callable[[Connection], T]) -> T:
-        """All of `work` sees one snapshot."""
+        """Run `work` on a reader thread, against a single snapshot."""
 
         def transaction() -> T:
-            with explained(self._url), self._engine.connect() as connection:
+            with translate_database_errors(self._url), self._engine.connect() as connection:
                 connection.exec_driver_sql("BEGIN")
                 return work(connection)
 
         return await asyncio.get_running_loop().run_in_executor(self._readers, transaction)
 
     async def write(self, work: Callable[[Connection], T]) -> T:
-        """Once begun it ends, also when the caller is cancelled meanwhile."""
+        """Run `work` on the writer thread. Once started, it completes even if the caller is cancelled."""
 
         def transaction() -> T:
-            with explained(self._url), self._engine.begin() as connection:
-                # A deferred one that turns to writing fails when it meets another writer; an immediate one waits.
+            with translate_database_errors(self._url), self._engine.begin() as connection:
+                # A deferred transaction fails if it meets another writer on its first write; an immediate one waits.
                 connection.exec_driver_sql("BEGIN IMMEDIATE")
                 return work(connection)
 
         return await asyncio.get_running_loop().run_in_executor(self._writer, transaction)
 
-    async def strictly(self, work: Callable[[Connection], T]) -> T:
-        """There is one writer at a time anyway."""
+    async def write_serializable(self, work: Callable[[Connection], T]) -> T:
+        """Run `work` as an ordinary write; SQLite allows only one writer at a time."""
         return await self.write(work)
 
     async def aclose(self) -> None:
+        """Wait for pending transactions and close the connections."""
         for threads in (self._writer, self._readers):
             await asyncio.to_thread(threads.shutdown)
         self._engine.dispose()
@@ -72,7 +75,7 @@ class Sqlite:
 
 
 def _switch_to_wal(connection: Any, deadline: float) -> None:
-    """A new file is switched once. SQLite waits for other processes in every statement but this one."""
+    """Enable WAL mode, retrying while the file is busy: the busy timeout does not apply to this pragma."""
     while True:
         try:
             connection.execute("PRAGMA journal_mode = WAL").close()

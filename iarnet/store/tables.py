@@ -1,4 +1,4 @@
-"""The schema. A change here needs a revision in `migrations/versions`; the contract suite compares the two."""
+"""The database schema. Each change needs a migration in `migrations/versions`; a contract test compares the two."""
 
 from sqlalchemy import (
     BigInteger,
@@ -14,15 +14,16 @@ from sqlalchemy import (
 )
 
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import AppOverrides, Event, Revision
-from iarnet.models.domains import Certificate, Challenge, Domain
+from iarnet.models.app import AppEvent, AppOverrides, Revision
+from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
-from iarnet.models.source import GitSource, Source
+from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, Service
-from iarnet.models.workflow_io import ChangeRequest, Failure, Progress
-from iarnet.store.columns import Document, Moment
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.store.columns import JsonDocument, UtcDateTime
 
 metadata = MetaData(
     naming_convention={
@@ -34,12 +35,12 @@ metadata = MetaData(
 )
 
 
-def _app() -> Column[str]:
-    """What is recorded of an app goes with it."""
+def _app_key() -> Column[str]:
+    """Return a key column whose rows are deleted with their app."""
     return Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True)
 
 
-def _domain() -> Column[str]:
+def _host_key() -> Column[str]:
     return Column("host", Text, ForeignKey("domains.host", ondelete="CASCADE"), primary_key=True)
 
 
@@ -48,17 +49,17 @@ apps = Table(
     metadata,
     Column("name", Text, primary_key=True),
     Column("title", Text, nullable=False),
-    Column("git", Document(GitSource), nullable=False),
+    Column("git", JsonDocument(GitSource), nullable=False),
     Column("status", Text, nullable=False),
-    Column("settings", Document(AppOverrides), nullable=False),
+    Column("settings", JsonDocument(AppOverrides), nullable=False),
     Column("commit", Text),
     Column("revision", Integer, nullable=False),
     Column("epoch", BigInteger, nullable=False),
-    Column("created_at", Moment, nullable=False),
-    Column("updated_at", Moment, nullable=False),
+    Column("created_at", UtcDateTime, nullable=False),
+    Column("updated_at", UtcDateTime, nullable=False),
 )
 
-# No foreign key: deployments and events outlive their app, so that numbers and epochs are never used twice.
+# No foreign key: deployments and events outlive their app, so that numbers and epochs are never reused.
 deployments = Table(
     "deployments",
     metadata,
@@ -73,13 +74,13 @@ deployments = Table(
     Column("status", Text, nullable=False),
     Column("revision", Integer, nullable=False),
     Column("previous_revision", Integer, nullable=False),
-    Column("progress", Document(Progress)),
-    Column("failure", Document(Failure)),
-    Column("plan", Document(Plan)),
-    Column("started_at", Moment, nullable=False),
-    Column("finished_at", Moment),
+    Column("progress", JsonDocument(DeploymentProgress)),
+    Column("failure", JsonDocument(DeploymentFailure)),
+    Column("plan", JsonDocument(Plan)),
+    Column("started_at", UtcDateTime, nullable=False),
+    Column("finished_at", UtcDateTime),
     Column("trace", Text, nullable=False, server_default=text("''")),
-    Column("request", Document(ChangeRequest)),
+    Column("request", JsonDocument(ChangeRequest)),
     UniqueConstraint("app", "number"),
 )
 
@@ -88,46 +89,46 @@ events = Table(
     metadata,
     Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
     Column("app", Text, nullable=False, index=True),
-    Column("event", Document(Event), nullable=False),
+    Column("event", JsonDocument(AppEvent), nullable=False),
     sqlite_autoincrement=True,
 )
 
 sources = Table(
     "sources",
     metadata,
-    _app(),
+    _app_key(),
     Column("commit", Text, primary_key=True),
-    Column("source", Document(Source), nullable=False),
-    Column("fetched_at", Moment, nullable=False),
+    Column("source", JsonDocument(SourceSnapshot), nullable=False),
+    Column("fetched_at", UtcDateTime, nullable=False),
 )
 
 analyses = Table(
     "analyses",
     metadata,
-    _app(),
+    _app_key(),
     Column("tree", Text, primary_key=True),
-    Column("analysis", Document(Analysis), nullable=False),
+    Column("analysis", JsonDocument(Analysis), nullable=False),
 )
 
 revisions = Table(
     "revisions",
     metadata,
-    _app(),
+    _app_key(),
     Column("number", Integer, primary_key=True, autoincrement=False),
-    Column("revision", Document(Revision), nullable=False),
+    Column("revision", JsonDocument(Revision), nullable=False),
 )
 
 build_logs = Table(
     "build_logs",
     metadata,
-    _app(),
+    _app_key(),
     Column("component", Text, primary_key=True),
     Column("image", Text, nullable=False),
-    Column("lines", Document(tuple[str, ...]), nullable=False),
-    Column("written_at", Moment, nullable=False),
+    Column("lines", JsonDocument(tuple[str, ...]), nullable=False),
+    Column("written_at", UtcDateTime, nullable=False),
 )
 
-# Keyed by name and provider: during a move the same name is on two.
+# Keyed by name and provider: while an instance migrates, the same name exists on two providers.
 instances = Table(
     "instances",
     metadata,
@@ -135,24 +136,24 @@ instances = Table(
     Column("provider_id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("epoch", BigInteger, nullable=False),
-    Column("spec", Document(InstanceSpec), nullable=False),
-    Column("instance", Document(Instance)),
-    Column("intended_at", Moment, nullable=False),
+    Column("spec", JsonDocument(InstanceSpec), nullable=False),
+    Column("instance", JsonDocument(Instance)),
+    Column("intended_at", UtcDateTime, nullable=False),
 )
 
 registrations = Table(
     "provider_registrations",
     metadata,
     Column("id", Text, primary_key=True),
-    Column("registration", Document(ProviderRegistration), nullable=False),
+    Column("registration", JsonDocument(ProviderRegistration), nullable=False),
 )
 
 provider_states = Table(
     "provider_states",
     metadata,
     Column("id", Text, primary_key=True),
-    Column("state", Document(ProviderState), nullable=False),
-    Column("seen_at", Moment, nullable=False),
+    Column("state", JsonDocument(ProviderState), nullable=False),
+    Column("seen_at", UtcDateTime, nullable=False),
 )
 
 leases = Table(
@@ -169,7 +170,7 @@ leases = Table(
     Column("gpu_millis", BigInteger, nullable=False),
     Column("state", Text, nullable=False),
     Column("epoch", BigInteger, nullable=False),
-    Column("expires_at", Moment),
+    Column("expires_at", UtcDateTime),
 )
 
 ports = Table(
@@ -189,7 +190,7 @@ services = Table(
     Column("provider_id", Text, primary_key=True),
     Column("name", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
-    Column("service", Document(Service, kept=1000), nullable=False),
+    Column("service", JsonDocument(Service, cache_size=1000), nullable=False),
 )
 
 # Keyed like instances, and for the same reason.
@@ -200,7 +201,7 @@ endpoints = Table(
     Column("provider_id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("component", Text, nullable=False),
-    Column("endpoint", Document(Endpoint, kept=1000), nullable=False),
+    Column("endpoint", JsonDocument(Endpoint, cache_size=1000), nullable=False),
 )
 
 routes = Table(
@@ -208,7 +209,7 @@ routes = Table(
     metadata,
     Column("id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
-    Column("route", Document(Route), nullable=False),
+    Column("route", JsonDocument(Route), nullable=False),
 )
 
 domains = Table(
@@ -216,32 +217,32 @@ domains = Table(
     metadata,
     Column("host", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
-    Column("domain", Document(Domain), nullable=False),
+    Column("domain", JsonDocument(Domain), nullable=False),
 )
 
 certificates = Table(
     "certificates",
     metadata,
-    _domain(),
-    Column("certificate", Document(Certificate), nullable=False),
+    _host_key(),
+    Column("certificate", JsonDocument(Certificate), nullable=False),
 )
 
 challenges = Table(
     "challenges",
     metadata,
-    _domain(),
+    _host_key(),
     Column("token", Text, primary_key=True),
-    Column("challenge", Document(Challenge), nullable=False),
+    Column("challenge", JsonDocument(AcmeChallenge), nullable=False),
 )
 
-# One row, made with the table.
+# A single row, inserted by the migration.
 traffic_version = Table(
     "traffic_version",
     metadata,
     Column("version", BigInteger, primary_key=True, autoincrement=False),
 )
 
-# One row, made at the first start.
+# A single row, inserted on first start.
 installation = Table(
     "installation",
     metadata,
@@ -254,5 +255,5 @@ secrets = Table(
     metadata,
     Column("name", Text, primary_key=True),
     Column("sealed", LargeBinary, nullable=False),
-    Column("written_at", Moment, nullable=False),
+    Column("written_at", UtcDateTime, nullable=False),
 )

@@ -1,31 +1,33 @@
-"""Bringing a database to the schema that this version knows."""
+"""Upgrades a database to the current schema."""
 
 from sqlalchemy import Connection, inspect, text
 
-HEAD = "0100"
-"""The newest of `migrations/versions`."""
+HEAD_REVISION = "0100"
+"""The newest revision in `migrations/versions`."""
 
-LOCK = 0x1A12_4E7  # any number, as long as every version of this program locks the same
+_ADVISORY_LOCK_KEY = 0x1A12_4E7  # arbitrary, but must be the same in every version
 
 
-def upgrade(connection: Connection) -> None:
-    """Migrate within the connection's transaction, which is all or nothing on both databases.
+def upgrade_schema(connection: Connection) -> None:
+    """Migrate the schema atomically, in the connection's transaction.
 
-    Of several processes that open a database at once, one migrates and the others wait: on SQLite because the
-    transaction began immediate, on PostgreSQL by an advisory lock. Raises `InvalidConfig` when a newer version
-    has migrated it already.
+    If several processes open the database concurrently, one migrates and the others wait: on SQLite because of BEGIN
+    IMMEDIATE, on PostgreSQL because of an advisory lock.
+
+    Raises:
+        InvalidConfig: The schema is from an incompatible version.
     """
     if connection.dialect.name == "postgresql":
-        connection.execute(text("SELECT pg_advisory_xact_lock(:key)"), {"key": LOCK})
-    if _revision(connection) == HEAD:
+        connection.execute(text("SELECT pg_advisory_xact_lock(:key)"), {"key": _ADVISORY_LOCK_KEY})
+    if _read_revision(connection) == HEAD_REVISION:
         return
-    # Imported here: nearly every start finds nothing to do, and alembic takes longer to import than this to find it.
-    from iarnet.store.alembic_runner import migrate
+    # Imported lazily: the schema is almost always current, and importing Alembic takes longer than this check.
+    from iarnet.store.alembic_runner import run_migrations
 
-    migrate(connection)
+    run_migrations(connection)
 
 
-def _revision(connection: Connection) -> str | None:
+def _read_revision(connection: Connection) -> str | None:
     if not inspect(connection).has_table("alembic_version"):
         return None
     found: str | None = connection.scalar(text("SELECT version_num FROM alembic_version"))

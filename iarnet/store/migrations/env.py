@@ -1,4 +1,4 @@
-"""Run by alembic from `iarnet.store.upgrade.upgrade`, which brings the connection and its transaction."""
+"""Alembic environment. The caller provides the connection and its transaction."""
 
 from alembic import context
 

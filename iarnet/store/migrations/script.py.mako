@@ -1,12 +1,12 @@
 """${message}
 
-Forward only: the way back is a backup.
+Migrations are forward only; restore a backup to go back.
 """
 
 import sqlalchemy as sa
 from alembic import op
 
-from iarnet.store.columns import Moment
+from iarnet.store.columns import UtcDateTime
 
 # An older program rejects this schema unless the ID names one that it knows: "0102_from_0100" only adds to 0100.
 revision = ${repr(up_revision)}

@@ -5,20 +5,20 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.store.open import open_store
+from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
-from tests.contract.postgres import cluster, empty
-from tests.contract.store.values import Watch
+from tests.contract.postgres import reset_database, temporary_cluster
+from tests.contract.store.builders import ManualClock
 
 
 @pytest.fixture
-def clock() -> Watch:
-    return Watch()
+def clock() -> ManualClock:
+    return ManualClock()
 
 
 @pytest.fixture(scope="session")
 def postgres() -> Iterator[str]:
-    with cluster() as server:
+    with temporary_cluster() as server:
         yield server
 
 
@@ -28,12 +28,12 @@ def url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     if request.param == "sqlite":
         return f"sqlite:///{tmp_path}/iarnet.db"
     server: str = request.getfixturevalue("postgres")
-    empty(server)
+    reset_database(server)
     return f"{server}/postgres"
 
 
 @pytest.fixture
-async def store(url: str, clock: Watch) -> AsyncIterator[SqlStore]:
+async def store(url: str, clock: ManualClock) -> AsyncIterator[SqlStore]:
     store = await open_store(url, clock)
     yield store
     await store.aclose()

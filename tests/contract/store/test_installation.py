@@ -1,13 +1,13 @@
-"""The mark of an installation: made once."""
+"""Contract of the installation repository."""
 
 import asyncio
 
 from iarnet.store.sql import SqlStore
 
 
-async def test_the_first_who_asks_decides(store: SqlStore) -> None:
+async def test_first_proposed_owner_wins(store: SqlStore) -> None:
     proposed = [f"here-{n}" for n in range(8)]
-    said = await asyncio.gather(*(store.installation.owner(each) for each in proposed))
-    assert len(set(said)) == 1
-    assert said[0] in proposed
-    assert await store.installation.owner("other") == said[0]
+    owners = await asyncio.gather(*(store.installation.get_or_create_owner(each) for each in proposed))
+    assert len(set(owners)) == 1
+    assert owners[0] in proposed
+    assert await store.installation.get_or_create_owner("other") == owners[0]

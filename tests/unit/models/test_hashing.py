@@ -7,13 +7,24 @@ import pytest
 from pydantic import BaseModel, create_model
 
 from iarnet.builds.image_tags import image_name
-from iarnet.models.component import Build, EnvVar, HealthCheck, Volume
-from iarnet.models.container import Container, File, Ulimit
-from iarnet.models.hashing import HASHED_FIELDS, VERSION, compute_hash
+from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Volume
+from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
+from iarnet.models.hashing import HASH_VERSION, HASHED_FIELDS, compute_hash
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.resources import Resources
 
-MODELS = (InstanceSpec, Build, Container, EnvVar, File, HealthCheck, PortBinding, Resources, Ulimit, Volume)
+MODELS = (
+    InstanceSpec,
+    BuildSpec,
+    ContainerOptions,
+    EnvVar,
+    ContainerFile,
+    HealthCheck,
+    PortBinding,
+    Resources,
+    Ulimit,
+    Volume,
+)
 NOT_HASHED = {InstanceSpec: {"name", "owner", "revision", "epoch", "gateway_hosts", "network_size"}}
 SPEC = InstanceSpec(
     name="iarnet-shop-web-r1-0",
@@ -31,8 +42,8 @@ SPEC = InstanceSpec(
     volumes=(Volume(name="data", path="/data", owner_component="db"),),
     resources=Resources(cpu_millis=250),
     health=HealthCheck(type="http", interval_s=2.5),
-    files=(File(name="site", path="/etc/site", value="a"),),
-    container=Container(tty=True, ulimits={"nofile": Ulimit(soft=1, hard=2)}),
+    files=(ContainerFile(name="site", path="/etc/site", value="a"),),
+    container=ContainerOptions(tty=True, ulimits={"nofile": Ulimit(soft=1, hard=2)}),
 )
 
 
@@ -41,12 +52,12 @@ def test_spec_hash_matches_golden_value() -> None:
 
 
 def test_image_name_matches_golden_value() -> None:
-    build = Build(context="web", dockerfile_inline="FROM scratch", args={"A": "1"}, overlay=(("conf", "/etc"),))
+    build = BuildSpec(context="web", dockerfile_inline="FROM scratch", args={"A": "1"}, overlay=(("conf", "/etc"),))
     assert image_name("shop", "0" * 64, build, args={"B": "2"}) == "iarnet/shop:c3feb16e37a45147"
 
 
 def test_defaults_match_golden_value() -> None:
-    """Defaults are omitted from the hash, so changing one needs a new `VERSION`."""
+    """Defaults are omitted from the hash, so changing one needs a new `HASH_VERSION`."""
     defaults = {
         f"{model.__name__}.{name}": field.default
         for model in MODELS
@@ -54,7 +65,7 @@ def test_defaults_match_golden_value() -> None:
         if not field.is_required() and field.default and not isinstance(field.default, BaseModel)
     }
     digest = hashlib.sha256(json.dumps(defaults, sort_keys=True).encode()).hexdigest()[:16]
-    assert (VERSION, digest) == (2, "7dd9683d78fa7a47")
+    assert (HASH_VERSION, digest) == (2, "6990777b26599098")
 
 
 @pytest.mark.parametrize("model", MODELS)

@@ -3,7 +3,7 @@
 import sqlalchemy as sa
 from alembic import op
 
-from iarnet.store.columns import Moment
+from iarnet.store.columns import UtcDateTime
 
 revision = "0100"
 down_revision = None
@@ -31,8 +31,8 @@ def _create_configuration_tables() -> None:
         sa.Column("commit", sa.Text),
         sa.Column("revision", sa.Integer, nullable=False),
         sa.Column("epoch", sa.BigInteger, nullable=False),
-        sa.Column("created_at", Moment, nullable=False),
-        sa.Column("updated_at", Moment, nullable=False),
+        sa.Column("created_at", UtcDateTime, nullable=False),
+        sa.Column("updated_at", UtcDateTime, nullable=False),
     )
     op.create_table(
         "provider_registrations",
@@ -43,7 +43,7 @@ def _create_configuration_tables() -> None:
         "secrets",
         sa.Column("name", sa.Text, primary_key=True),
         sa.Column("sealed", sa.LargeBinary, nullable=False),
-        sa.Column("written_at", Moment, nullable=False),
+        sa.Column("written_at", UtcDateTime, nullable=False),
     )
     op.create_table(
         "installation",
@@ -69,8 +69,8 @@ def _create_history_tables() -> None:
         sa.Column("progress", sa.Text),
         sa.Column("failure", sa.Text),
         sa.Column("plan", sa.Text),
-        sa.Column("started_at", Moment, nullable=False),
-        sa.Column("finished_at", Moment),
+        sa.Column("started_at", UtcDateTime, nullable=False),
+        sa.Column("finished_at", UtcDateTime),
         sa.Column("trace", sa.Text, nullable=False, server_default=sa.text("''")),
         sa.Column("request", sa.Text),
         sa.UniqueConstraint("app", "number"),
@@ -90,7 +90,7 @@ def _create_revision_tables() -> None:
         _app_key(),
         sa.Column("commit", sa.Text, primary_key=True),
         sa.Column("source", sa.Text, nullable=False),
-        sa.Column("fetched_at", Moment, nullable=False),
+        sa.Column("fetched_at", UtcDateTime, nullable=False),
     )
     op.create_table(
         "analyses",
@@ -110,7 +110,7 @@ def _create_revision_tables() -> None:
         sa.Column("component", sa.Text, primary_key=True),
         sa.Column("image", sa.Text, nullable=False),
         sa.Column("lines", sa.Text, nullable=False),
-        sa.Column("written_at", Moment, nullable=False),
+        sa.Column("written_at", UtcDateTime, nullable=False),
     )
 
 
@@ -123,13 +123,13 @@ def _create_instance_tables() -> None:
         sa.Column("epoch", sa.BigInteger, nullable=False),
         sa.Column("spec", sa.Text, nullable=False),
         sa.Column("instance", sa.Text),
-        sa.Column("intended_at", Moment, nullable=False),
+        sa.Column("intended_at", UtcDateTime, nullable=False),
     )
     op.create_table(
         "provider_states",
         sa.Column("id", sa.Text, primary_key=True),
         sa.Column("state", sa.Text, nullable=False),
-        sa.Column("seen_at", Moment, nullable=False),
+        sa.Column("seen_at", UtcDateTime, nullable=False),
     )
 
 
@@ -147,7 +147,7 @@ def _create_ledger_tables() -> None:
         sa.Column("gpu_millis", sa.BigInteger, nullable=False),
         sa.Column("state", sa.Text, nullable=False),
         sa.Column("epoch", sa.BigInteger, nullable=False),
-        sa.Column("expires_at", Moment),
+        sa.Column("expires_at", UtcDateTime),
     )
     op.create_table(
         "ports",

@@ -25,13 +25,13 @@ from iarnet.models.quantity import format_millis, format_size, parse_millis, par
         [],
     ],
 )
-def test_what_is_no_size_is_refused(text):
+def test_rejects_invalid_size(text):
     with pytest.raises(ValueError, match=r"must be a size|too large"):
         parse_size(text)
 
 
 @pytest.mark.parametrize("text", ["", "-1", "two", "1.5x", "1e3", "nan", "9" * 400, True, None])
-def test_what_is_no_number_of_cores_is_refused(text):
+def test_rejects_invalid_core_count(text):
     with pytest.raises(ValueError, match=r"must be a number|too large"):
         parse_millis(text)
 
@@ -60,7 +60,7 @@ def test_cores(text, millis):
     assert parse_millis(text) == millis
 
 
-def test_written_form_reads_back():
+def test_formatting_round_trips():
     assert [format_size(n) for n in (0, 100, 1024, 1536 * 1024, 16 * 1024**3)] == ["0", "100", "1Ki", "1.5Mi", "16Gi"]
     assert [format_size(n) for n in (1000, 100_000_000, 1_600_000)] == ["1k", "100M", "1600k"]
     assert [format_millis(n) for n in (0, 250, 8000, 1500)] == ["0", "0.25", "8", "1.5"]

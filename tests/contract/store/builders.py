@@ -1,17 +1,18 @@
-"""Values for the tests of the store."""
+"""Builders of test values for the store."""
 
 import itertools
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, EnvVar, HealthCheck, Port, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.lease import Lease
-from iarnet.models.resources import MIB, Resources
-from iarnet.models.source import GitSource, Source
-from iarnet.models.workflow_io import BeginInput
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.resources import MIB, Capacity, Resources
+from iarnet.models.source import GitSource, SourceSnapshot
 
 GIT = GitSource(url="https://example.org/shop.git")
 COMMIT, TREE = "a" * 40, "b" * 40
@@ -20,8 +21,8 @@ NAME = "iarnet-shop-web-r1-0"
 _runs = itertools.count(1)
 
 
-class Watch:
-    """A clock that stands still until a test moves it."""
+class ManualClock:
+    """A clock that advances only when a test tells it to."""
 
     def __init__(self) -> None:
         self.now = datetime(2025, 3, 30, 1, 30, tzinfo=UTC)
@@ -33,15 +34,17 @@ class Watch:
         self.now += timedelta(seconds=seconds)
 
 
-def begin(**values: Any) -> BeginInput:
-    """Of a run of its own unless `run_id` is given."""
+def begin_input(**values: Any) -> BeginInput:
+    """Return a `BeginInput` with a unique run ID, unless `run_id` is given."""
     return BeginInput(
         **{"app": "shop", "cause": "deploy", "workflow_id": "change.shop", "run_id": f"run-{next(_runs)}"} | values
     )
 
 
-def source(fetched_at: datetime, **values: Any) -> Source:
-    return Source(**{"app": "shop", "git": GIT, "commit": COMMIT, "tree": TREE, "fetched_at": fetched_at} | values)
+def source(fetched_at: datetime, **values: Any) -> SourceSnapshot:
+    return SourceSnapshot(
+        **{"app": "shop", "git": GIT, "commit": COMMIT, "tree": TREE, "fetched_at": fetched_at} | values
+    )
 
 
 def component(name: str) -> Component:
@@ -57,7 +60,7 @@ def component(name: str) -> Component:
 
 
 def revision(created_at: datetime, number: int = 1, **values: Any) -> Revision:
-    known = {
+    defaults = {
         "app": "shop",
         "number": number,
         "commit": COMMIT,
@@ -67,11 +70,11 @@ def revision(created_at: datetime, number: int = 1, **values: Any) -> Revision:
         "images": {"web": "nginx@sha256:1"},
         "created_at": created_at,
     }
-    return Revision(**known | values)
+    return Revision(**defaults | values)
 
 
 def spec(**values: Any) -> InstanceSpec:
-    known = {
+    defaults = {
         "name": NAME,
         "app": "shop",
         "component": "web",
@@ -83,11 +86,11 @@ def spec(**values: Any) -> InstanceSpec:
         "image": "nginx",
         "ports": (PortBinding(port=80, host_port=8080),),
     }
-    return InstanceSpec(**known | values)
+    return InstanceSpec(**defaults | values)
 
 
 def instance(**values: Any) -> Instance:
-    known = {
+    defaults = {
         "name": NAME,
         "app": "shop",
         "component": "web",
@@ -96,11 +99,11 @@ def instance(**values: Any) -> Instance:
         "state": "running",
         "epoch": 1,
     }
-    return Instance(**known | values)
+    return Instance(**defaults | values)
 
 
 def lease(name: str, *, mib: int = 1, **values: Any) -> Lease:
-    known = {
+    defaults = {
         "id": name,
         "provider_id": "box",
         "app": "shop",
@@ -109,4 +112,15 @@ def lease(name: str, *, mib: int = 1, **values: Any) -> Lease:
         "resources": Resources(memory_bytes=mib * MIB),
         "state": "reserved",
     }
-    return Lease(**known | values)
+    return Lease(**defaults | values)
+
+
+def provider_state(clock: ManualClock) -> ProviderState:
+    nothing = Resources()
+    return ProviderState(
+        info=ProviderInfo(id="box", name="Box", type="docker"),
+        status="active",
+        capacity=Capacity(total=nothing, used=nothing, available=nothing),
+        health=ProviderHealth(reachable=True),
+        seen_at=clock.now,
+    )

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 import structlog
 
-from iarnet.config.sections import Logging, Rotation
-from iarnet.observability import logging as logs
+from iarnet.config.sections import LoggingSettings, LogRotationSettings
+from iarnet.observability import logging as node_logging
 
 
 @pytest.fixture(autouse=True)
-def _back_to_what_it_was():
+def _restore_logging():
     root = logging.getLogger()
     handlers, level = list(root.handlers), root.level
     yield
@@ -27,9 +27,9 @@ def lines(path: Path) -> list[dict]:
     return [json.loads(line) for line in path.read_text().splitlines()]
 
 
-def test_one_json_object_a_line_from_structlog_and_from_libraries(tmp_path):
+def test_writes_json_lines_from_structlog_and_libraries(tmp_path):
     file = tmp_path / "logs" / "node.log"
-    logs.configure(Logging(output=str(file)))
+    node_logging.configure_logging(LoggingSettings(output=str(file)))
     structlog.get_logger("iarnet.test").info("deployed", app="shop", took_s=1.5)
     logging.getLogger("uvicorn.error").warning("port %d is busy", 8083)
     ours, theirs = lines(file)
@@ -38,9 +38,11 @@ def test_one_json_object_a_line_from_structlog_and_from_libraries(tmp_path):
     assert (theirs["event"], theirs["level"], theirs["logger"]) == ("port 8083 is busy", "warning", "uvicorn.error")
 
 
-def test_no_token_and_no_secret_is_written_not_even_in_a_traceback(tmp_path):
+def test_redacts_tokens_and_secrets_even_in_tracebacks(tmp_path):
     file = tmp_path / "node.log"
-    logs.configure(Logging(output=str(file)), redact=lambda text: text.replace("hunter2", "***"))
+    node_logging.configure_logging(
+        LoggingSettings(output=str(file)), redact=lambda text: text.replace("hunter2", "***")
+    )
     logging.getLogger("uvicorn.access").info('"GET /ui?token=%s HTTP/1.1" 200', "abcdef")
     try:
         raise ValueError("bad password hunter2")
@@ -53,8 +55,8 @@ def test_no_token_and_no_secret_is_written_not_even_in_a_traceback(tmp_path):
     assert "Traceback" in failed["exception"]
 
 
-def test_a_broken_log_call_is_reported_and_does_not_end_the_log(tmp_path, capsys):
-    handler = logs.RotatingFile(tmp_path / "node.log", Rotation())
+def test_malformed_record_is_reported_and_logging_continues(tmp_path, capsys):
+    handler = node_logging.RotatingLogFileHandler(tmp_path / "node.log", LogRotationSettings())
     handler.emit(logging.LogRecord("test", logging.INFO, __file__, 1, "%d", ("not a number",), None))
     handler.emit(record("lone surrogate \udcff"))
     handler.close()
@@ -62,33 +64,33 @@ def test_a_broken_log_call_is_reported_and_does_not_end_the_log(tmp_path, capsys
     assert (tmp_path / "node.log").read_text() == "lone surrogate \\udcff\n"
 
 
-def test_below_the_level_nothing_is_written_and_configure_again_replaces(tmp_path):
+def test_filters_by_level_and_can_be_reconfigured(tmp_path):
     first, second = tmp_path / "a.log", tmp_path / "b.log"
-    logs.configure(Logging(output=str(first), level="warning"))
+    node_logging.configure_logging(LoggingSettings(output=str(first), level="warning"))
     structlog.get_logger().info("quiet")
-    logs.configure(Logging(output=str(second)))
+    node_logging.configure_logging(LoggingSettings(output=str(second)))
     structlog.get_logger().info("loud")
     assert first.read_text() == ""
     assert [line["event"] for line in lines(second)] == ["loud"]
 
 
-def test_text_for_people(tmp_path):
+def test_text_format(tmp_path):
     file = tmp_path / "node.log"
-    logs.configure(Logging(output=str(file), format="text"))
+    node_logging.configure_logging(LoggingSettings(output=str(file), format="text"))
     structlog.get_logger().info("deployed", app="shop")
     assert "deployed" in file.read_text()
     assert not file.read_text().startswith("{")
 
 
-def test_rotation_keeps_so_many_compressed_backups_and_loses_no_line_of_them(tmp_path):
+def test_rotation_keeps_limited_compressed_backups_without_losing_lines(tmp_path):
     file = tmp_path / "node.log"
     times = iter(range(1_700_000_000, 1_800_000_000))
-    rotation = Rotation(max_size_bytes=100, max_backups=3, max_age_days=0)
-    handler = logs.RotatingFile(file, rotation, clock=lambda: float(next(times)))
+    rotation = LogRotationSettings(max_size_bytes=100, max_backups=3, max_age_days=0)
+    handler = node_logging.RotatingLogFileHandler(file, rotation, clock=lambda: float(next(times)))
     for n in range(50):
         handler.emit(record(f"{n:019d}"))
     handler.close()
-    backups = handler.backups()
+    backups = handler.list_backups()
     assert len(backups) == 3
     assert all(b.suffix == ".gz" and b.stat().st_mode & 0o777 == 0o600 for b in backups)
     kept = [int(n) for b in backups for n in gzip.decompress(b.read_bytes()).split()]
@@ -98,25 +100,25 @@ def test_rotation_keeps_so_many_compressed_backups_and_loses_no_line_of_them(tmp
 
 
 def test_rotations_at_the_same_instant_do_not_overwrite_each_other(tmp_path):
-    rotation = Rotation(max_size_bytes=10, max_backups=0, max_age_days=0, compress=False)
-    handler = logs.RotatingFile(tmp_path / "node.log", rotation, clock=lambda: 1e9)
+    rotation = LogRotationSettings(max_size_bytes=10, max_backups=0, max_age_days=0, compress=False)
+    handler = node_logging.RotatingLogFileHandler(tmp_path / "node.log", rotation, clock=lambda: 1e9)
     for n in range(5):
         handler.emit(record(f"line {n}"))
     handler.close()
-    assert [b.read_text() for b in handler.backups()] == [f"line {n}\n" for n in range(4)]
+    assert [b.read_text() for b in handler.list_backups()] == [f"line {n}\n" for n in range(4)]
 
 
-def test_old_backups_go_by_age_and_others_files_stay(tmp_path):
-    rotation = Rotation(max_size_bytes=10, max_backups=0, max_age_days=1)
+def test_prunes_backups_by_age_and_keeps_unrelated_files(tmp_path):
+    rotation = LogRotationSettings(max_size_bytes=10, max_backups=0, max_age_days=1)
     (tmp_path / "node-notes.txt").write_text("mine")
-    handler = logs.RotatingFile(tmp_path / "node.log", rotation)
+    handler = node_logging.RotatingLogFileHandler(tmp_path / "node.log", rotation)
     handler.emit(record("something long"))
     handler.emit(record("something else"))
     handler.close()
-    assert len(handler.backups()) == 1
-    later = logs.RotatingFile(tmp_path / "node.log", rotation, clock=lambda: sys.maxsize / 1e9)
+    assert len(handler.list_backups()) == 1
+    later = node_logging.RotatingLogFileHandler(tmp_path / "node.log", rotation, clock=lambda: sys.maxsize / 1e9)
     later.close()
-    assert later.backups() == []
+    assert later.list_backups() == []
     assert (tmp_path / "node-notes.txt").exists()
     assert (tmp_path / "node.log").read_text() == "something else\n"
 

@@ -2,7 +2,14 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.config.settings import Settings, keys, load_settings, masked, node_name, value_of
+from iarnet.config.settings import (
+    Settings,
+    derive_node_name,
+    get_config_value,
+    list_config_keys,
+    load_settings,
+)
+from iarnet.config.sources import mask_secrets
 from iarnet.errors import InvalidConfig
 from iarnet.models.resources import Resources
 
@@ -20,91 +27,91 @@ def load(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "line", "says", "hint"),
+    ("text", "line", "message", "hint"),
     [
-        ("mode: x\nlissen_addr: ':1'", 2, "unknown key `lissen_addr`", "`listen_addr`"),
+        ("mode: x\nlissen_addr: ':1'", 2, "Unknown key `lissen_addr`", "`listen_addr`"),
         ("logging:\n  rotation:\n    maxsize: 1", 3, "`logging.rotation.maxsize`", "`logging.rotation.maxSize`"),
-        ("max_bytes: 1", 1, "unknown key `max_bytes`", "`git.max_bytes`"),
-        ("resource_limits:\n  memory_bytes: 1", 2, "unknown key", "`resource_limits.memory`"),
-        ("zzz: 1", 1, "unknown key `zzz`", "`iarnet config` lists"),
-        ("mode: a\nmode: b", 2, "`mode` is there twice", ":1"),
+        ("max_bytes: 1", 1, "Unknown key `max_bytes`", "`git.max_bytes`"),
+        ("resource_limits:\n  memory_bytes: 1", 2, "Unknown key", "`resource_limits.memory`"),
+        ("zzz: 1", 1, "Unknown key `zzz`", "`iarnet config` to list"),
+        ("mode: a\nmode: b", 2, "Duplicate key `mode`", ":1"),
         ("mode: swarm", 1, "must be '', 'standalone' or 'k8s', not \"swarm\"", ""),
         ("listen_addr: '8083'", 1, "must look like :8083", ""),
         ("listen_addr: ':99999'", 1, "must look like", ""),
-        ("\nlisten_addr: 8083", 2, "put it in quotes, not 8083", ""),
+        ("\nlisten_addr: 8083", 2, "(put it in quotes), not 8083", ""),
         ("initial_peers: a:1", 1, "must be a list", ""),
-        ("initial_peers: [':1']", 1, "must name a host", ""),
+        ("initial_peers: [':1']", 1, "must include a host", ""),
         ("resource_limits: 4", 1, "`resource_limits` must be a section, not a single value", ""),
         ("resource_limits: [4]", 1, "must be a section, not a list", ""),
         ("resource_limits:\n  cpu: -1", 2, "`resource_limits.cpu` must be a number such as 8", ""),
         ("resource_limits:\n  memory: lots", 2, "must be a size such as 16Gi", ""),
-        ("- a", 1, "must be keys and values, not a list", ""),
-        ("mode: [", 1, "not valid YAML", ""),
-        ("mode: !!python/object:os.system x", 1, "not valid YAML", ""),
+        ("- a", 1, "must be a mapping, not a list", ""),
+        ("mode: [", 1, "Invalid YAML", ""),
+        ("mode: !!python/object:os.system x", 1, "Invalid YAML", ""),
         ("docker:\n  network_pool: 10.0.0.0/25", 2, "a /24 or larger", ""),
         ("docker:\n  publish_ports: 30000-20000", 2, "must be a range", ""),
         ("docker: {publish_address: here}", 1, "must be an IP address", ""),
-        ("gateway:\n  acme:\n    directory: http://ca", 3, "must be an address that begins with https://", ""),
+        ("gateway:\n  acme:\n    directory: http://ca", 3, "must be a URL that starts with https://", ""),
         ("git:\n\n  timeout_s: 0", 3, "must be greater than 0, not 0", ""),
         ("insecure_listen: maybe", 1, "must be a valid boolean", ""),
-        ("builds:\n  args: {A: 1}", 2, "`builds.args.A` must be a valid string: put it in quotes", ""),
-        ("builds:\n  args: [A]", 2, "must be a section of names and values", ""),
-        ("tls:\n  enabled: true", 2, "needs cert_file and key_file", ""),
+        ("builds:\n  args: {A: 1}", 2, "`builds.args.A` must be a valid string (put it in quotes)", ""),
+        ("builds:\n  args: [A]", 2, "must be a mapping", ""),
+        ("tls:\n  enabled: true", 2, "requires cert_file and key_file", ""),
         ("node_name: My_Node", 1, "`node_name`", ""),
-        ("database_url: mysql://u:pw@h/x", 1, "must begin with sqlite://", ""),
+        ("database_url: mysql://u:pw@h/x", 1, "must start with sqlite://", ""),
     ],
 )
-def test_a_wrong_file_is_refused_with_key_line_and_what_is_allowed(load, tmp_path, text, line, says, hint):
-    with pytest.raises(InvalidConfig) as refusal:
+def test_invalid_file_error_names_key_line_and_rule(load, tmp_path, text, line, message, hint):
+    with pytest.raises(InvalidConfig) as raised:
         load(text)
-    assert says in refusal.value.message
-    assert refusal.value.where == f"{tmp_path / 'config.yaml'}:{line}"
-    assert hint in refusal.value.hint
+    assert message in raised.value.message
+    assert raised.value.where == f"{tmp_path / 'config.yaml'}:{line}"
+    assert hint in raised.value.hint
 
 
-def test_all_bad_values_are_told_at_once(load):
-    with pytest.raises(InvalidConfig) as refusal:
+def test_reports_all_invalid_values_together(load):
+    with pytest.raises(InvalidConfig) as raised:
         load("mode: x\ngit: {max_files: 0}")
-    assert "`mode`" in refusal.value.message
-    assert "`git.max_files`" in refusal.value.message
-    assert refusal.value.message.count("\n") == 1
+    assert "`mode`" in raised.value.message
+    assert "`git.max_files`" in raised.value.message
+    assert raised.value.message.count("\n") == 1
 
 
-def test_a_refusal_shows_no_password(load):
-    with pytest.raises(InvalidConfig) as refusal:
+def test_error_masks_password(load):
+    with pytest.raises(InvalidConfig) as raised:
         load("database_url: mysql://ann:hunter2@h/x")
-    assert "hunter2" not in str(refusal.value.details())
+    assert "hunter2" not in str(raised.value.details())
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "says", "hint"),
+    ("name", "text", "message", "hint"),
     [
-        ("IARNET_LOGGING_LEVEL", "info", "unknown key `IARNET_LOGGING_LEVEL`", "`IARNET_LOGGING__LEVEL`"),
-        ("IARNET_CPUS_LIMIT", "1", "unknown key", "`IARNET_CPU_LIMIT`"),
+        ("IARNET_LOGGING_LEVEL", "info", "Unknown key `IARNET_LOGGING_LEVEL`", "`IARNET_LOGGING__LEVEL`"),
+        ("IARNET_CPUS_LIMIT", "1", "Unknown key", "`IARNET_CPU_LIMIT`"),
         ("IARNET_MODE", "swarm", "must be ''", ""),
         ("IARNET_CPU_LIMIT", "many", "`resource_limits.cpu` must be a number", ""),
         ("IARNET_BUILDS__ARGS", "A", "`A` has no value", "NAME=value"),
-        ("IARNET_BUILDS__ARGS", "{", "not valid JSON", ""),
-        ("IARNET_BUILDS__ARGS__A__B", "x", "unknown key", ""),
+        ("IARNET_BUILDS__ARGS", "{", "Invalid JSON", ""),
+        ("IARNET_BUILDS__ARGS__A__B", "x", "Unknown key", ""),
     ],
 )
-def test_a_wrong_variable_is_refused_by_its_name(load, name, text, says, hint):
-    with pytest.raises(InvalidConfig) as refusal:
+def test_invalid_variable_error_names_the_variable(load, name, text, message, hint):
+    with pytest.raises(InvalidConfig) as raised:
         load(environ={name: text})
-    assert says in refusal.value.message
-    assert refusal.value.where == name
-    assert hint in refusal.value.hint
+    assert message in raised.value.message
+    assert raised.value.where == name
+    assert hint in raised.value.hint
 
 
-def test_an_unknown_flag_a_missing_file_and_a_folder_are_refused(load, tmp_path):
-    with pytest.raises(InvalidConfig, match="unknown key `listn_addr`"):
+def test_rejects_unknown_flag_and_unreadable_file(load, tmp_path):
+    with pytest.raises(InvalidConfig, match="Unknown key `listn_addr`"):
         load(listn_addr=":1")
-    with pytest.raises(InvalidConfig, match="no such configuration file"):
+    with pytest.raises(InvalidConfig, match="file does not exist"):
         load_settings(tmp_path / "none.yaml", HOME, {})
-    with pytest.raises(InvalidConfig, match="can't be read"):
+    with pytest.raises(InvalidConfig, match="Cannot read"):
         load_settings(tmp_path, HOME, {})
     (tmp_path / "latin.yaml").write_bytes(b"mode: \xff")
-    with pytest.raises(InvalidConfig, match="can't be read"):
+    with pytest.raises(InvalidConfig, match="Cannot read"):
         load_settings(tmp_path / "latin.yaml", HOME, {})
 
 
@@ -117,7 +124,7 @@ def test_flags_win_over_variables_over_the_file_over_defaults(load, tmp_path):
     assert str(origins["peer_listen_addr"]) == "IARNET_PEER_LISTEN_ADDR"
     assert str(origins["git.max_files"]) == f"{tmp_path / 'config.yaml'}:4"
     assert origins["mode"].source == "default"
-    assert list(origins) == list(keys())
+    assert list(origins) == list(list_config_keys())
 
 
 def test_the_documented_file_and_variables(load):
@@ -170,7 +177,7 @@ def test_relative_paths_in_a_file_are_relative_to_it(load, tmp_path):
     assert load(environ={"IARNET_DATA_DIR": "data"}).settings.data_dir == Path.cwd() / "data"
 
 
-def test_numbers_in_yaml_are_cores_lists_and_mappings_come_from_variables_too(load):
+def test_parses_yaml_cores_and_collections_from_variables(load):
     assert load("resource_limits: {cpu: 8, gpu: 0.5}").settings.resource_limits.cpu_millis == 8000
     environ = {
         "IARNET_INITIAL_PEERS": "a:1, b:2",
@@ -188,7 +195,7 @@ def test_numbers_in_yaml_are_cores_lists_and_mappings_come_from_variables_too(lo
     assert settings.git.allow_file is True
 
 
-def test_variables_that_are_no_settings_are_left_alone(load):
+def test_ignores_non_configuration_variables(load):
     links = {
         "IARNET_PORT": "tcp://10.0.0.1:8083",
         "IARNET_SERVICE_HOST": "10.0.0.1",
@@ -226,35 +233,35 @@ def test_grpc_has_the_tls_of_the_api_unless_it_has_its_own(load, tmp_path):
 
 
 @pytest.mark.parametrize("text", ["address: nowhere", "address: ':70'", "timeout_s: 91", "timeout_s: 0"])
-def test_what_an_analyser_elsewhere_may_be(load, text):
+def test_rejects_invalid_external_analyzer_settings(load, text):
     with pytest.raises(InvalidConfig, match="analysis"):
         load(f"analysis: {{{text}}}")
 
 
-def test_the_token_of_an_analyser_travels_sealed_or_stays_on_this_machine(load):
+def test_remote_analyzer_token_requires_tls(load):
     assert load("analysis: {address: '127.0.0.1:7', token_file: t}").settings.analysis.token_file
     assert load("analysis: {address: 'a:7', token_file: t, tls: {enabled: true}}").settings.analysis.token_file
-    with pytest.raises(InvalidConfig, match="must not travel in clear"):
+    with pytest.raises(InvalidConfig, match="not sent in plaintext"):
         load("analysis: {address: 'a:7', token_file: t}")
 
 
-def test_the_file_is_found_beside_the_caller_then_in_the_data_directory(tmp_path):
-    here, data = tmp_path / "here", tmp_path / "data"
-    for folder in (here, data):
-        folder.mkdir()
+def test_finds_file_in_working_directory_before_data_directory(tmp_path):
+    cwd, data = tmp_path / "here", tmp_path / "data"
+    for directory in (cwd, data):
+        directory.mkdir()
     environ = HOME | {"IARNET_DATA_DIR": str(data)}
-    assert load_settings(None, environ, {}, cwd=here).settings.mode == ""
+    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == ""
     (data / "config.yaml").write_text("mode: k8s")
-    assert load_settings(None, environ, {}, cwd=here).settings.mode == "k8s"
-    (here / "config.yaml").write_text("mode: standalone")
-    assert load_settings(None, environ, {}, cwd=here).settings.mode == "standalone"
+    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == "k8s"
+    (cwd / "config.yaml").write_text("mode: standalone")
+    assert load_settings(None, environ, {}, cwd=cwd).settings.mode == "standalone"
 
 
-def test_a_data_directory_is_all_that_settings_need(tmp_path):
+def test_only_data_directory_is_required(tmp_path):
     settings = Settings(data_dir=tmp_path)
     assert settings.database_url == f"sqlite:///{tmp_path}/iarnet.db"
     assert settings.secrets.key_file == tmp_path / "secrets.key"
-    assert settings.system_reserve.resources() == Resources(
+    assert settings.system_reserve.to_resources() == Resources(
         cpu_millis=250, memory_bytes=512 * 1024**2, storage_bytes=2 * 1024**3
     )
     assert settings.docker.port_range == range(20000, 30000)
@@ -267,7 +274,7 @@ def test_xdg_decides_the_data_directory(tmp_path):
     assert loaded.settings.data_dir == Path("/x/iarnet")
 
 
-def test_docker_host_is_understood_but_weaker_than_the_file(load):
+def test_file_overrides_docker_host_variable(load):
     environ = {"DOCKER_HOST": "unix:///rootless.sock"}
     loaded = load(environ=environ)
     assert loaded.settings.docker.host == "unix:///rootless.sock"
@@ -275,37 +282,46 @@ def test_docker_host_is_understood_but_weaker_than_the_file(load):
     assert load("docker: {host: none}", environ).settings.docker.host == "none"
 
 
-def test_limits_cap_each_resource_for_itself(load):
+def test_limits_cap_each_resource_independently(load):
     total = Resources(cpu_millis=4000, memory_bytes=100, gpu_millis=0)
     limits = load("resource_limits: {cpu: 2, memory: 1Gi}").settings.resource_limits
     assert limits.cap(total) == Resources(cpu_millis=2000, memory_bytes=100)
 
 
-def test_written_values_can_be_put_into_a_file(load):
+def test_formats_values_as_in_a_file(load):
     settings = load("resource_limits: {cpu: 500m, memory: 1.5Gi}").settings
-    written = {key: value_of(settings, key) for key in keys()}
+    written = {key: get_config_value(settings, key) for key in list_config_keys()}
     assert written["resource_limits.cpu"] == "0.5"
     assert written["resource_limits.memory"] == "1.5Gi"
     assert written["logging.rotation.maxSize"] == "100M"
 
 
-def test_secrets_are_masked():
-    assert masked("postgresql://ann:hunter2@db/x") == "postgresql://ann:***@db/x"
-    assert masked({"NPM_TOKEN": "x", "DEBUG": "1"}) == {"NPM_TOKEN": "***", "DEBUG": "1"}
-    assert masked("http://proxy:3128") == "http://proxy:3128"
+def test_secrets_are_mask_secrets():
+    assert mask_secrets("postgresql://ann:hunter2@db/x") == "postgresql://ann:***@db/x"
+    assert mask_secrets({"NPM_TOKEN": "x", "DEBUG": "1"}) == {"NPM_TOKEN": "***", "DEBUG": "1"}
+    assert mask_secrets("http://proxy:3128") == "http://proxy:3128"
 
 
 @pytest.mark.parametrize(
     ("host", "name"), [("Ann's MacBook.local", "ann-s-macbook"), ("___", "node"), ("x" * 80, "x" * 40), ("", "node")]
 )
 def test_node_names(host, name):
-    assert node_name(host) == name
+    assert derive_node_name(host) == name
 
 
 def test_every_setting_is_documented():
     text = (Path(__file__).parents[3] / "docs" / "configuration.md").read_text()
-    rows = [f"| `{key}` |" for key in keys()]
+    rows = [f"| `{key}` |" for key in list_config_keys()]
     assert [row for row in rows if row not in text] == []
     described = [line.split("`")[1] for line in text.splitlines() if line.startswith("| `")]
-    assert [key for key in described if key not in keys() and not key.startswith("IARNET_")] == []
-    assert all(f.description and f.description in text for f in keys().values())
+    assert [key for key in described if key not in list_config_keys() and not key.startswith("IARNET_")] == []
+    assert all(f.description and f.description in text for f in list_config_keys().values())
+
+
+def test_temporal_api_key_requires_tls(tmp_path):
+    flags = {"data_dir": str(tmp_path), "temporal.api_key_file": "/run/key"}
+    with pytest.raises(InvalidConfig, match=r"requires tls\.enabled") as raised:
+        load_settings(None, {}, flags, cwd=tmp_path)
+    assert "temporal" in raised.value.message
+    settings = load_settings(None, {}, flags | {"temporal.tls.enabled": True}, cwd=tmp_path).settings
+    assert str(settings.temporal.api_key_file) == "/run/key"

@@ -1,6 +1,6 @@
-"""A process of its own that reserves 1 MiB `count` times at once: `reserving.py URL NAME COUNT LIMIT_MIB`.
+"""Reserves 1 MiB COUNT times concurrently, in a separate process, and prints how many reservations succeeded.
 
-Prints how many it got.
+Usage: `reserve_process.py URL NAME COUNT LIMIT_MIB`.
 """
 
 import asyncio
@@ -11,20 +11,20 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.lease import Lease
 from iarnet.models.resources import MIB, Resources
 from iarnet.store.base import Store
-from iarnet.store.open import open_store
+from iarnet.store.factory import open_store
 
 
 async def reserve_many(store: Store, name: str, *, count: int, limit_mib: int) -> int:
     limits = {"box": Resources(memory_bytes=limit_mib * MIB)}
 
-    async def one(number: int) -> bool:
+    async def reserve_one(number: int) -> bool:
         try:
             await store.ledger.reserve([_lease(f"{name}-{number}")], limits)
         except InsufficientCapacity:
             return False
         return True
 
-    return sum(await asyncio.gather(*(one(number) for number in range(count))))
+    return sum(await asyncio.gather(*(reserve_one(number) for number in range(count))))
 
 
 def _lease(name: str) -> Lease:

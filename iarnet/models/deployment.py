@@ -1,0 +1,93 @@
+"""Deployments: their status, progress and failures."""
+
+from typing import Literal
+
+from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.plan import ChangeCause
+
+ComponentPhase = Literal[
+    "waiting",
+    "building",
+    "pulling",
+    "starting",
+    "healthy",
+    "completed",
+    "kept",
+    "failed",
+    "removing",
+    "removed",
+    "rolled-back",
+]
+
+
+class ComponentProgress(Value):
+    """Progress of one component. `output` is the latest line of a running build; only the API sets it."""
+
+    component: str
+    phase: ComponentPhase
+    detail: str = ""
+    output: str = ""
+    provider_id: str = ""
+    instance: str = ""
+
+
+class DeploymentFailure(Value):
+    """Why a deployment failed.
+
+    `code` is a stable error code. `where` locates the problem, for example a file and line or a key. `log` holds the
+    last log lines of the failed instance. `observed` holds overrides that would match the observed behavior.
+    `rollback_leftovers` lists what the rollback could not undo.
+    """
+
+    code: str
+    message: str
+    hint: str = ""
+    where: str = ""
+    component: str = ""
+    log: tuple[str, ...] = ()
+    observed: dict[str, str] = {}
+    rollback_leftovers: tuple[str, ...] = ()
+
+
+DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "cancelled"]
+
+
+class DeploymentProgress(Value):
+    """Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
+
+    `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled.
+    """
+
+    app: AppName
+    deployment_id: str = ""
+    revision: int = 0
+    status: DeploymentStatus = "running"
+    step: str = ""
+    components: tuple[ComponentProgress, ...] = ()
+    failure: DeploymentFailure | None = None
+    rollback_leftovers: tuple[str, ...] = ()
+
+
+class Deployment(Value):
+    """One execution of a plan.
+
+    `id` is `{app}.{number}`. `node` is the node that reads the sources and builds the images. `trace` is the trace ID
+    if `telemetry.endpoint` is configured.
+    """
+
+    id: str
+    app: AppName
+    number: int
+    epoch: int
+    cause: ChangeCause
+    workflow_id: str
+    run_id: str
+    node: str = ""
+    status: DeploymentStatus = "running"
+    revision: int = 0
+    previous_revision: int = 0
+    progress: DeploymentProgress | None = None
+    failure: DeploymentFailure | None = None
+    started_at: Timestamp
+    finished_at: Timestamp | None = None
+    trace: str = ""

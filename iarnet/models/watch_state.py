@@ -1,0 +1,63 @@
+"""State that the watch workflows carry across continue-as-new."""
+
+from typing import Literal
+
+from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.domains import CertificateKind
+from iarnet.models.provider import ProviderEvent
+from iarnet.models.traffic import DomainName
+from iarnet.models.workflow_io import ChangeRequest
+
+
+class WatchHold(Value):
+    """A change's request to suspend automatic restarts of some components, or with `release` to resume them.
+
+    Empty `components` means all components.
+    """
+
+    run_id: str
+    components: tuple[str, ...] = ()
+    release: bool = False
+
+
+class ProviderWatchState(Value):
+    """State that `ProviderWatch` carries across continue-as-new."""
+
+    provider_id: str
+    home: str
+    cursor: int = 0
+    status: Literal["active", "unreachable"] = "active"
+
+
+class RestartHistory(Value):
+    """Recent restarts of one instance. `times` are Unix timestamps in seconds, oldest first."""
+
+    instance: str
+    times: tuple[float, ...] = ()
+    crash_looping: bool = False
+
+
+class HealthWatchState(Value):
+    """State that `HealthWatch` carries across continue-as-new."""
+
+    app: AppName
+    holds: tuple[WatchHold, ...] = ()
+    restarts: tuple[RestartHistory, ...] = ()
+    pending: tuple[ProviderEvent, ...] = ()
+    lost: tuple[str, ...] = ()
+    heal: ChangeRequest | None = None
+
+
+class CertificateWatchState(Value):
+    """State that `CertificateWatch` carries across continue-as-new.
+
+    Attributes:
+        kind: How the current certificate was obtained; empty before the first one.
+        failures: Failed attempts since then.
+        retry_at: Earliest time of the next attempt.
+    """
+
+    host: DomainName
+    kind: CertificateKind | Literal[""] = ""
+    failures: int = 0
+    retry_at: Timestamp | None = None

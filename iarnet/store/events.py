@@ -1,0 +1,83 @@
+"""SQL storage of application events and build logs."""
+
+from datetime import datetime
+from typing import Any
+
+from sqlalchemy import Connection, Row, bindparam, select, text
+
+from iarnet.models.app import AppEvent
+from iarnet.store.base import Clock
+from iarnet.store.database import Database
+from iarnet.store.statements import select_rows, upsert_row
+from iarnet.store.tables import build_logs, events
+
+BUILD_LOG_LINES = 2000
+
+_INSERT_EVENT = events.insert().returning(events.c.id)
+_EVENTS_AFTER = (
+    select(events.c.id, events.c.event)
+    .where(events.c.id > bindparam("after"))
+    .order_by(events.c.id)
+    .limit(bindparam("limit"))
+)
+_BUILD_LOG = select(build_logs.c.lines)
+_BUILD_LOGS_SINCE = select(build_logs.c.component, build_logs.c.lines).where(
+    build_logs.c.written_at >= bindparam("since")
+)
+
+
+class SqlEventRepository:
+    """SQL implementation of `EventRepository`."""
+
+    def __init__(self, database: Database, clock: Clock) -> None:
+        self._database = database
+        self._clock = clock
+
+    async def add(self, event: AppEvent) -> AppEvent:
+        """Insert an event. IDs become visible in increasing order."""
+
+        def work(connection: Connection) -> int:
+            if connection.dialect.name == "postgresql":
+                # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5
+                # and never read 5.
+                connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
+            number: int = connection.execute(_INSERT_EVENT, {"app": event.app, "event": event}).scalar_one()
+            return number
+
+        return event.model_copy(update={"id": await self._database.write(work)})
+
+    async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
+        """Read up to `limit` events after the ID `after`."""
+        page = {"after": after, "limit": limit}
+        return await self._database.read(
+            lambda c: [_row_to_event(row) for row in select_rows(c, _EVENTS_AFTER, page, app=app)]
+        )
+
+    async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
+        """Upsert the end of a component's build log, with the current time."""
+        key = {"app": app, "component": component}
+        values = {"image": image, "lines": lines[-BUILD_LOG_LINES:], "written_at": self._clock()}
+        await self._database.write(lambda connection: upsert_row(connection, build_logs, key, values))
+
+    async def get_build_log(self, app: str, component: str) -> tuple[str, ...]:
+        """Read a component's build log, or an empty tuple."""
+        return (
+            await self._database.read(lambda c: select_rows(c, _BUILD_LOG, app=app, component=component).scalar())
+            or ()
+        )
+
+    async def get_last_build_lines(self, app: str, since: datetime) -> dict[str, str]:
+        """Read the last line of each build log that was written since `since`."""
+
+        def work(connection: Connection) -> dict[str, str]:
+            return {
+                row.component: row.lines[-1]
+                for row in select_rows(connection, _BUILD_LOGS_SINCE, {"since": since}, app=app)
+            }
+
+        return await self._database.read(work)
+
+
+def _row_to_event(row: Row[Any]) -> AppEvent:
+    event: AppEvent = row.event
+    return event.model_copy(update={"id": row.id})

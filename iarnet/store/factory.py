@@ -1,0 +1,82 @@
+"""Opens the store from a database URL."""
+
+from pathlib import Path
+
+from sqlalchemy import URL, make_url
+from sqlalchemy.exc import ArgumentError
+
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
+from iarnet.store.base import Clock
+from iarnet.store.database import Database
+from iarnet.store.sql import SqlStore
+from iarnet.store.sqlite import SqliteDatabase
+from iarnet.store.upgrade import upgrade_schema
+
+
+async def open_store(url: str, clock: Clock) -> SqlStore:
+    """Open the store and migrate its schema to this version.
+
+    A missing SQLite file is created with mode 0600, because it holds encrypted secrets.
+
+    Args:
+        url: `sqlite:///path` or `postgresql://user:password@host/name`.
+        clock: Returns the current timezone-aware time.
+
+    Raises:
+        InvalidConfig: The URL is unsupported, or the schema is from an incompatible version.
+        StoreUnavailable: The database does not respond.
+        PrerequisiteMissing: The SQLite file cannot be created.
+    """
+    database = open_database(url)
+    try:
+        await database.write(upgrade_schema)
+    except BaseException:
+        await database.aclose()
+        raise
+    return SqlStore(database, clock)
+
+
+def open_database(url: str) -> Database:
+    """Open a database without migrating it. Errors are those of `open_store`."""
+    try:
+        parsed = make_url(url)
+    except ArgumentError:
+        raise _invalid_url_error("database_url is not a valid URL.") from None
+    match parsed.drivername.partition("+")[0]:
+        case "sqlite":
+            return _open_sqlite(parsed)
+        case "postgresql" | "postgres":
+            return _open_postgresql(parsed)
+        case other:
+            raise _invalid_url_error(f"database_url uses the unsupported database {other}.")
+
+
+def _open_sqlite(url: URL) -> Database:
+    if url.database in (None, "", ":memory:"):
+        raise _invalid_url_error("database_url must name a file, because several connections share the database.")
+    path = Path(str(url.database))
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch(mode=0o600)
+    except OSError as error:
+        raise PrerequisiteMissing(
+            f"Cannot create the database file: {error.strerror}.",
+            where=str(path),
+            hint="Check the directory's owner and permissions, or set database_url to another path.",
+        ) from error
+    return SqliteDatabase(url.set(drivername="sqlite"))
+
+
+def _open_postgresql(url: URL) -> Database:
+    """Open PostgreSQL, translating libpq's `sslmode` parameter for asyncpg."""
+    # Imported lazily: most nodes use SQLite, and the driver would slow down every start.
+    from iarnet.store.postgresql import PostgresDatabase
+
+    query = {("ssl" if key == "sslmode" else key): value for key, value in url.query.items()}
+    return PostgresDatabase(url.set(drivername="postgresql+asyncpg", query=query))
+
+
+def _invalid_url_error(message: str) -> InvalidConfig:
+    return InvalidConfig(
+        message, where="database_url", hint="Use sqlite:////path/to/file.db or postgresql://user:password@host/name."
+    )
