@@ -1,73 +1,91 @@
-"""How a tree of files becomes components: the two kinds of detector and what they say.
+"""Interfaces and result types of the two kinds of detector.
 
-A *structure* detector reads a file in which somebody declared components (`iarnet.yaml`, compose, Procfile …).
-An *ecosystem* looks at one folder and says what kind of program lives there. The engine joins the two:
-declared facts win, an ecosystem fills what is missing, and a contradiction becomes a warning.
+A *declaration reader* parses a file that declares components (`iarnet.yaml`, a Compose file, a Procfile). An
+*ecosystem* inspects one directory and identifies the project in it. The engine combines the two: declared facts take
+precedence, an ecosystem fills in the gaps, and a conflict becomes a warning.
 """
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
-from iarnet.analysis.dockerfiles.packing import Compiled
-from iarnet.models.analysis import Warning
+from iarnet.analysis.dockerfiles.compile_stages import CompileStages
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Port
 from iarnet.models.edge import Edge
 from iarnet.models.resources import Resources
 
-Made = TypeVar("Made")
+CachedT = TypeVar("CachedT")
 
 
-class Files(Protocol):
-    """A bounded, cached, read-only view of a tree. Paths are relative, with `/`, without `./`."""
+class RepoFiles(Protocol):
+    """A cached, read-only view of a source tree with a limit on the bytes read.
+
+    Paths are relative, use `/` as the separator and have no leading `./`.
+    """
 
     def paths(self, root: str = ".", depth: int | None = None) -> list[str]:
-        """Paths of files below `root` (full paths, sorted), vendored and generated folders left out.
+        """Return the sorted full paths of the files under `root`, excluding vendored and generated directories.
 
-        `depth` 1: only files directly in `root`; 2: also those in its folders; None: all.
+        Args:
+            root: Directory to list.
+            depth: 1 for files directly in `root`, 2 to include its subdirectories, None for no limit.
         """
         ...
 
-    def named(self, names: Iterable[str], root: str = ".", depth: int | None = None) -> list[str]:
-        """Those of `paths` whose files have one of these names."""
+    def find_by_name(self, names: Iterable[str], root: str = ".", depth: int | None = None) -> list[str]:
+        """Return the subset of `paths` whose base name is one of `names`."""
         ...
 
-    def ending(self, suffixes: tuple[str, ...], root: str = ".", depth: int | None = None) -> list[str]:
-        """Those of `paths` that end with one of these, which are not empty."""
+    def find_by_suffix(self, suffixes: tuple[str, ...], root: str = ".", depth: int | None = None) -> list[str]:
+        """Return the subset of `paths` that end with one of `suffixes`. A suffix must not be empty."""
         ...
 
-    def folders(self, depth: int) -> list[str]:
-        """Folders with files directly in them, `.` among them; at depth 1 those directly below it, too."""
+    def directories(self, depth: int) -> list[str]:
+        """Return the directories that directly contain files, including `.`, down to `depth` levels below it."""
         ...
 
     def exists(self, path: str) -> bool:
-        """Whether there is such a file, also in a folder that `paths` leaves out."""
+        """Return whether the file exists, even in a directory that `paths` excludes."""
         ...
 
-    def begins(self, prefix: str) -> bool:
-        """Whether the path of any file begins so, also in a folder that `paths` leaves out."""
+    def has_prefix(self, prefix: str) -> bool:
+        """Return whether any file path starts with `prefix`, even in a directory that `paths` excludes."""
         ...
 
     def text(self, path: str) -> str | None:
-        """The file as text (UTF-8, errors replaced), at most 1 MB; None when there is none or it is binary."""
+        """Return up to 1 MB of a file as text, or None if it is missing or binary. Invalid UTF-8 is replaced."""
         ...
 
-    def read_ahead(self, paths: list[str]) -> None:
-        """Read files that `text` will be asked for; all at once takes less time. Large ones are passed over."""
+    def prefetch(self, paths: list[str]) -> None:
+        """Load files into the cache in one batch, which is faster than one by one. Large files are skipped."""
         ...
 
-    def once(self, name: str, make: Callable[[], Made]) -> Made:
-        """What `make` returns, made at the first call with this name: for what several questions need."""
+    def memoize(self, name: str, compute: Callable[[], CachedT]) -> CachedT:
+        """Return the value cached under `name`, computing it on the first call."""
         ...
 
-    def grep(self, pattern: str, root: str = ".", suffixes: tuple[str, ...] = ()) -> Iterable["Match"]:
-        """Every match of the regular expression within a line (several a line are several), within a bound on
-        bytes read. Lines above 2,000 characters are passed over."""
+    def grep(
+        self, pattern: str, root: str = ".", suffixes: tuple[str, ...] = (), *, literals: tuple[str, ...] = ()
+    ) -> Iterable["GrepMatch"]:
+        """Return every match of a regular expression, line by line, within a limit on the bytes read.
+
+        Lines longer than 2,000 characters are skipped.
+
+        Args:
+            pattern: Regular expression, applied to each line separately.
+            root: Directory to search.
+            suffixes: Search only files that end with one of these; all files if empty.
+            literals: Search only lines that contain one of these. A substring test is much faster than a regular
+                expression, so pass this when searching all source code. Every match must contain one of them.
+        """
         ...
 
 
 @dataclass(frozen=True)
-class Match:
+class GrepMatch:
+    """One match of a search in the repository. `line` is 1-based and `text` is the whole line."""
+
     path: str
     line: int
     text: str
@@ -75,8 +93,8 @@ class Match:
 
 
 @dataclass(frozen=True)
-class Clue:
-    """Why: `field` is a field of Component (or of the profile), `file:line` where it is written."""
+class FieldEvidence:
+    """The file and line that a fact was derived from. `field` is a field of `Component` or of the profile."""
 
     field: str
     value: str
@@ -86,12 +104,15 @@ class Clue:
 
 
 @dataclass(frozen=True)
-class Profile:
-    """What an ecosystem says of the folder `root`.
+class ProjectProfile:
+    """The result of an ecosystem's inspection of the project in the directory `root`.
 
-    `dependencies` are normalised package names of the ecosystem (to see drivers of databases and brokers);
-    `env` the settings that the code reads; `recipe` a complete generated Dockerfile whose build context is
-    `context`.
+    Attributes:
+        env: Environment variables that the code reads.
+        dependencies: Normalized package names, used to detect database and message broker drivers.
+        generated_dockerfile: Complete text of the generated Dockerfile.
+        context: Build context of the generated Dockerfile.
+        runnable: False for a project with nothing to start, such as a library.
     """
 
     root: str
@@ -104,64 +125,84 @@ class Profile:
     health: HealthCheck | None = None
     resources: Resources | None = None
     dependencies: frozenset[str] = frozenset()
-    recipe: str | None = None
+    generated_dockerfile: str | None = None
     context: str = "."
-    optional: frozenset[str] = frozenset()
-    """Settings of which the code asks whether they are there: what they point to it can do without."""
+    optional_env: frozenset[str] = frozenset()
+    """Environment variables whose presence the code checks, so the services they point to are optional."""
     port_env: str | None = None
-    """The setting that changes the port, for whoever gives it a value."""
-    tables: str = ""
-    """The command that makes the tables of a new database, for an image that has the program and its tools."""
-    clues: tuple[Clue, ...] = ()
-    warnings: tuple[Warning, ...] = ()
+    """The environment variable that sets the listening port."""
+    migration_command: str = ""
+    """The command that runs database migrations, for an image that contains the project and its tools."""
+    evidence: tuple[FieldEvidence, ...] = ()
+    warnings: tuple[AnalysisWarning, ...] = ()
     runnable: bool = True
-    workers: tuple["Profile", ...] = ()
-    """Further programs in the same folder, a Celery worker beside a web server for example."""
-    compiles: Compiled | None = None
-    """For a Dockerfile that packs the program and leaves it to others to compile it."""
-    holds: frozenset[str] = frozenset()
-    """Folders of front ends whose pages it delivers: no programs of their own."""
+    workers: tuple["ProjectProfile", ...] = ()
+    """Additional processes in the same directory, such as a Celery worker next to a web server."""
+    compile_step: CompileStages | None = None
+    """How to compile the project when its Dockerfile only copies a prebuilt artifact."""
+    frontend_dirs: frozenset[str] = frozenset()
+    """Directories of front ends that this project serves. They are not separate components."""
     ecosystem: str = ""
-    """Who says so; the engine notes it."""
+    """Name of the ecosystem that produced this profile. Set by the engine."""
 
 
 class Ecosystem(Protocol):
+    """A detector for the projects of one language or toolchain."""
+
     name: str
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        """None when this folder is of another kind. `start`: a declared start command that wins over our guess."""
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the project in `root`, or None if it belongs to another ecosystem.
+
+        `start` is a declared start command, which takes precedence over the detected one.
+        """
         ...
 
 
 @dataclass
-class Declared:
-    """A component as a structure detector reads it: only what is declared, by field name of Component. A `hint` does
-    not say that there is one, only something of whatever runs in its folder."""
+class DeclaredComponent:
+    """A component as a file declares it.
+
+    Attributes:
+        facts: The declared values, keyed by field name of `Component`.
+        hint: If true, this is not a component itself; its facts apply to whichever component runs in `root`.
+    """
 
     name: str
     root: str | None = None
     facts: dict[str, Any] = field(default_factory=dict)
-    clues: list[Clue] = field(default_factory=list)
+    evidence: list[FieldEvidence] = field(default_factory=list)
     hint: bool = False
 
 
 @dataclass
-class Structure:
-    """`folder`: all that is in there is said by it, but nothing of the rest of the repository."""
+class Declaration:
+    """The components, edges and warnings that one declaration reader found.
 
-    components: list[Declared] = field(default_factory=list)
+    If `scope_dir` is set, the declaration fully describes that directory and nothing else in the repository.
+    """
+
+    components: list[DeclaredComponent] = field(default_factory=list)
     edges: list[Edge] = field(default_factory=list)
-    edge_clues: list[Clue] = field(default_factory=list)
-    warnings: list[Warning] = field(default_factory=list)
-    folder: str = ""
+    edge_evidence: list[FieldEvidence] = field(default_factory=list)
+    warnings: list[AnalysisWarning] = field(default_factory=list)
+    scope_dir: str = ""
 
 
-class StructureDetector(Protocol):
-    """`whole`: its file describes a whole application (compose), not just how one folder runs (Procfile)."""
+class DeclarationReader(Protocol):
+    """A parser for one file format that declares components.
+
+    `describes_whole_app` is true if the format describes an entire application (Compose), and false if it only
+    describes how one directory runs (Procfile).
+    """
 
     name: str
-    whole: bool
+    describes_whole_app: bool
 
-    def read(self, files: Files) -> Structure | None:
-        """None when the tree has no such file. Raises `InvalidComponent` with file and line for a broken one."""
+    def read(self, files: RepoFiles) -> Declaration | None:
+        """Parse the declaration, or return None if the repository has no file of this format.
+
+        Raises:
+            InvalidComponent: The file is invalid. The error includes the file and line.
+        """
         ...

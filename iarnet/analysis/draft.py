@@ -1,181 +1,221 @@
-"""Components while facts about them are still being gathered: what is offered first is the stronger."""
+"""Mutable drafts of the application and its components. The first source to supply a fact takes precedence."""
 
 from dataclasses import dataclass, field
 from posixpath import basename
 from typing import Any
 
-from iarnet.analysis.base import Clue, Profile
-from iarnet.analysis.dockerfiles.dockerfile import before_user, user_of
-from iarnet.analysis.names import component_name, unique
-from iarnet.analysis.service_table import Service
-from iarnet.models.analysis import Evidence, Warning
-from iarnet.models.component import Build, Component, EnvVar, Volume
-from iarnet.models.container import File
+from iarnet.analysis.base import FieldEvidence, ProjectProfile
+from iarnet.analysis.component_names import make_unique_name, to_component_name
+from iarnet.analysis.dockerfiles.instructions import insert_before_user, runtime_uid
+from iarnet.analysis.service_catalog import BackingService
+from iarnet.models.analysis import AnalysisWarning, Evidence
+from iarnet.models.component import BuildSpec, Component, EnvVar, Volume
+from iarnet.models.container import ContainerFile
 from iarnet.models.edge import Edge
 from iarnet.models.resources import Resources
 
-COMPARED = ("ports", "working_dir")
-_SURE = 0.7
-"""What is less sure, the usual port of a framework for one, contradicts nobody."""
+_CONFLICT_CHECKED_FACTS = ("ports", "working_dir")
+_MIN_CONFLICT_CONFIDENCE = 0.7
+"""Facts with a lower confidence, such as a framework's default port, never cause a conflict warning."""
 
 
 @dataclass
-class Draft:
-    """`facts` by field name of Component. `reads` are the settings that the code looks at."""
+class ComponentDraft:
+    """A component whose facts are still being collected.
+
+    Attributes:
+        root: Source directory, or None for a component that only runs an image.
+        facts: Values keyed by field name of `Component`, plus scratch keys that passes share.
+        env: Environment variables that are declared or that analysis has set.
+        env_reads: Environment variables that the code reads.
+        service: The backing service that this component is, if any.
+        inferred: True for a backing service that analysis added because the code needs it.
+    """
 
     name: str
     root: str | None = None
     facts: dict[str, Any] = field(default_factory=dict)
     env: dict[str, EnvVar] = field(default_factory=dict)
-    reads: dict[str, EnvVar] = field(default_factory=dict)
-    profile: Profile | None = None
-    service: Service | None = None
+    env_reads: dict[str, EnvVar] = field(default_factory=dict)
+    profile: ProjectProfile | None = None
+    service: BackingService | None = None
     inferred: bool = False
     evidence: list[Evidence] = field(default_factory=list)
-    warnings: list[Warning] = field(default_factory=list)
+    warnings: list[AnalysisWarning] = field(default_factory=list)
 
-    def offer(self, name: str, value: Any, clue: Clue | None = None, detector: str = "") -> None:
-        """Take the value unless a stronger source has said something; a contradiction becomes a warning."""
+    def merge_fact(self, name: str, value: Any, source: FieldEvidence | None = None, detector: str = "") -> None:
+        """Set a fact unless a higher-priority source already has. A conflict becomes a warning."""
         if value is None or value == ():
             return
         if name in self.facts:
-            self._compare(name, value, clue, detector)
+            self._resolve_conflict(name, value, source, detector)
             return
         self.facts[name] = value
-        if clue:
-            self.witness(clue, detector)
+        if source:
+            self.add_evidence(source, detector)
 
-    def witness(self, clue: Clue, detector: str) -> None:
-        fact = self.name if clue.field == "component" else f"{self.name}.{clue.field}"
+    def add_evidence(self, source: FieldEvidence, detector: str) -> None:
+        """Record the source of a fact and the detector that found it."""
+        fact = self.name if source.field == "component" else f"{self.name}.{source.field}"
         self.evidence.append(
             Evidence(
                 fact=fact,
-                value=clue.value[:500],
-                file=clue.file,
-                line=clue.line,
-                confidence=clue.confidence,
+                value=source.value[:500],
+                file=source.file,
+                line=source.line,
+                confidence=source.confidence,
                 detector=detector,
             )
         )
 
     def rename(self, name: str) -> None:
+        """Rename the component and update its evidence."""
         facts = (name + evidence.fact.removeprefix(self.name) for evidence in self.evidence)
         self.evidence = [e.model_copy(update={"fact": fact}) for e, fact in zip(self.evidence, facts, strict=True)]
         self.name = name
 
     def warn(self, code: str, message: str, file: str | None = None, line: int | None = None) -> None:
-        self.warnings.append(Warning(code=code, message=message, file=file, line=line))
+        """Add a warning about this component."""
+        self.warnings.append(AnalysisWarning(code=code, message=message, file=file, line=line))
 
-    def set(self, name: str, value: str | None, secret: str | None = None) -> None:
-        """A setting, unless a stronger source gave it a value."""
+    def set_default_env(self, name: str, value: str | None, secret: str | None = None) -> None:
+        """Set an environment variable unless it already has a value or a secret."""
         known = self.env.get(name)
         if known and (known.value is not None or known.secret):
             return
         required = known.required if known else False
         self.env[name] = EnvVar(name=name, value=value, secret=secret, required=required and value is None)
 
-    def keep(self, path: str, name: str = "") -> bool:
-        """Give it a volume there, called like the folder or `name`, unless one has that place already. Whether it is
-        new."""
+    def add_volume(self, path: str, name: str = "") -> bool:
+        """Add a volume at `path` unless an existing volume covers it, and return whether one was added.
+
+        The volume is named `name`, or after the directory.
+        """
         if any(f"{path}/".startswith(f"{volume.path.rstrip('/')}/") for volume in self.volumes):
             return False
-        name = unique(component_name(name or basename(path)), [volume.name for volume in self.volumes])
+        name = make_unique_name(to_component_name(name or basename(path)), [volume.name for volume in self.volumes])
         self.facts["volumes"] = (*self.volumes, Volume(name=name, path=path))
         return True
 
-    def add_file(self, *files: File) -> None:
+    def add_file(self, *files: ContainerFile) -> None:
+        """Add files to be written into the container before it starts."""
         self.facts["files"] = (*self.facts.get("files", ()), *files)
 
-    def write(self, recipe: str) -> None:
-        """Have its image made by this text instead of what makes it so far."""
+    def set_dockerfile(self, text: str) -> None:
+        """Build the image from this Dockerfile text instead of the current Dockerfile."""
         if self.build:
-            self.facts["build"] = self.build.model_copy(update={"dockerfile": None, "dockerfile_inline": recipe})
+            self.facts["build"] = self.build.model_copy(update={"dockerfile": None, "dockerfile_inline": text})
 
-    def prepare(self, step: str) -> None:
-        """Add a step to the image that is generated, which root still does."""
-        self.write(before_user(self.recipe, step))
+    def add_build_step(self, step: str) -> None:
+        """Add an instruction to the generated Dockerfile at a point where it still runs as root."""
+        self.set_dockerfile(insert_before_user(self.generated_dockerfile, step))
 
     @property
-    def build(self) -> Build | None:
-        """None where the image is somebody else's."""
+    def build(self) -> BuildSpec | None:
+        """The build configuration, or None if the component runs a prebuilt image."""
         return self.facts.get("build")
 
     @property
-    def recipe(self) -> str:
-        """The text of an image that is generated, else empty."""
+    def generated_dockerfile(self) -> str:
+        """The text of the generated Dockerfile, or `""` if there is none."""
         return (self.build and self.build.dockerfile_inline) or ""
 
     @property
     def user(self) -> str:
-        """The ID of who runs the program in an image that is generated, else empty."""
-        return user_of(self.recipe)
+        """The user ID that the generated image runs as, or `""` if the image is not generated."""
+        return runtime_uid(self.generated_dockerfile)
+
+    @property
+    def dependencies(self) -> frozenset[str]:
+        """The project's package names; empty if no project was detected."""
+        return self.profile.dependencies if self.profile else frozenset()
 
     @property
     def volumes(self) -> tuple[Volume, ...]:
+        """The volumes collected so far."""
         return tuple(self.facts.get("volumes", ()))
 
-    def value(self, name: str) -> str | None:
+    def env_value(self, name: str) -> str | None:
+        """Return the literal value of an environment variable, or None if it is unset or uses a secret."""
         known = self.env.get(name)
         return known.value if known and not known.secret else None
 
-    def has(self, name: str) -> bool:
+    def has_env(self, name: str) -> bool:
+        """Return whether an environment variable has a value or a secret."""
         known = self.env.get(name)
         return known is not None and (known.value is not None or known.secret is not None)
 
     @property
     def kind(self) -> str:
+        """The component kind; `worker` until one is known."""
         return str(self.facts.get("kind", "worker"))
 
     @property
     def port(self) -> int | None:
+        """The first container port, if any."""
         ports = self.facts.get("ports", ())
         return ports[0].port if ports else None
 
-    def finish(self) -> Component:
+    def to_component(self) -> Component:
+        """Validate the collected facts and return the final component."""
         facts = {name: value for name, value in self.facts.items() if name in Component.model_fields}
-        env = dict(sorted(({name: v for name, v in self.reads.items() if name not in self.env} | self.env).items()))
+        env = dict(
+            sorted(({name: v for name, v in self.env_reads.items() if name not in self.env} | self.env).items())
+        )
         return Component(**facts | {"name": self.name, "root": self.root or ".", "env": tuple(env.values())})
 
-    def _compare(self, name: str, value: Any, clue: Clue | None, detector: str) -> None:
+    def _resolve_conflict(self, name: str, value: Any, source: FieldEvidence | None, detector: str) -> None:
         known = self.facts[name]
         if name == "resources":
-            self.facts[name] = _filled(known, value)
-        if name not in COMPARED or known == value or (clue and clue.confidence < _SURE):
+            self.facts[name] = _merge_resources(known, value)
+        if (
+            name not in _CONFLICT_CHECKED_FACTS
+            or known == value
+            or (source and source.confidence < _MIN_CONFLICT_CONFIDENCE)
+        ):
             return
-        if name == "ports" and ({p.port for p in known} & {p.port for p in value} or "PORT" in self.reads):
+        if name == "ports" and ({p.port for p in known} & {p.port for p in value} or "PORT" in self.env_reads):
             return
-        shown = (_shown(known), _shown(value))
-        place = clue or Clue(name, "", "")
+        formatted = (_format_fact(known), _format_fact(value))
+        location = source or FieldEvidence(name, "", "")
         self.warn(
             "contradiction",
-            f"{self.name}: {name} {shown[0]} is declared, but {detector or 'the code'} says {shown[1]}",
-            place.file or None,
-            place.line,
+            f"{self.name}: {name} is declared as {formatted[0]}, but {detector or 'the code'} indicates "
+            f"{formatted[1]}.",
+            location.file or None,
+            location.line,
         )
 
 
 @dataclass
-class Findings:
-    """`whole`: the declared structure says everything that there is to run; `part`: in this folder."""
+class AppDraft:
+    """An application whose components and edges are still being collected.
 
-    drafts: list[Draft] = field(default_factory=list)
+    Attributes:
+        declared_by: Name of the declaration reader whose file lists every component, or `""` if there is none.
+        declared_dir: The directory that a partial declaration fully describes, or `""`.
+    """
+
+    drafts: list[ComponentDraft] = field(default_factory=list)
     edges: list[Edge] = field(default_factory=list)
     evidence: list[Evidence] = field(default_factory=list)
-    warnings: list[Warning] = field(default_factory=list)
-    whole: str = ""
-    part: str = ""
+    warnings: list[AnalysisWarning] = field(default_factory=list)
+    declared_by: str = ""
+    declared_dir: str = ""
 
     def names(self) -> list[str]:
+        """Return the names of all components."""
         return [draft.name for draft in self.drafts]
 
-    def get(self, name: str) -> Draft | None:
+    def get(self, name: str) -> ComponentDraft | None:
+        """Return the component with this name, or None."""
         return next((draft for draft in self.drafts if draft.name == name), None)
 
 
-def _filled(known: Resources, weaker: Resources) -> Resources:
-    """Zero means that nothing was said."""
-    return Resources(**{k: getattr(known, k) or getattr(weaker, k) for k in Resources.model_fields})
+def _merge_resources(known: Resources, fallback: Resources) -> Resources:
+    """Fill the unset (zero) resource amounts of `known` from `fallback`."""
+    return Resources(**{k: getattr(known, k) or getattr(fallback, k) for k in Resources.model_fields})
 
 
-def _shown(value: Any) -> str:
+def _format_fact(value: Any) -> str:
     return "/".join(str(port.port) for port in value) if isinstance(value, tuple) else str(value)

@@ -1,204 +1,223 @@
-"""`analyze`: from a tree of files to components, edges and the reasons for each."""
+"""The analysis entry point: turns a source tree into components, edges and the evidence for each."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from pydantic import ValidationError
 
-from iarnet.analysis import samples
-from iarnet.analysis.base import Ecosystem, StructureDetector
-from iarnet.analysis.complete import complete
-from iarnet.analysis.declarations.compose.reader import Compose
-from iarnet.analysis.declarations.dockerfile import Dockerfile
-from iarnet.analysis.declarations.hints import Hints
-from iarnet.analysis.declarations.iarnet_yaml import IarnetYaml
-from iarnet.analysis.declarations.kamal import Kamal
-from iarnet.analysis.declarations.kubernetes.reader import Kubernetes
-from iarnet.analysis.declarations.platforms import Platforms
-from iarnet.analysis.declarations.procfile import Procfile
-from iarnet.analysis.declarations.render import Render
-from iarnet.analysis.declared import declared
-from iarnet.analysis.defaults import apply_defaults, assume_ports
-from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis.base import DeclarationReader, Ecosystem, RepoFiles
+from iarnet.analysis.component_defaults import apply_defaults, assume_ports
+from iarnet.analysis.component_enrichment import enrich_components
+from iarnet.analysis.declaration_merge import merge_declarations
+from iarnet.analysis.declarations.compose.reader import ComposeReader
+from iarnet.analysis.declarations.dockerfile.reader import DockerfileReader
+from iarnet.analysis.declarations.iarnet_yaml import IarnetYamlReader
+from iarnet.analysis.declarations.kamal import KamalReader
+from iarnet.analysis.declarations.kubernetes.reader import KubernetesReader
+from iarnet.analysis.declarations.metadata_files import MetadataFileReader
+from iarnet.analysis.declarations.paas_configs import PaasConfigReader
+from iarnet.analysis.declarations.procfile import ProcfileReader
+from iarnet.analysis.declarations.render_blueprint import RenderBlueprintReader
+from iarnet.analysis.dependency_edges import infer_edges
+from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
-from iarnet.analysis.edges import connect
-from iarnet.analysis.files import TreeFiles
-from iarnet.analysis.kafka import advertise
-from iarnet.analysis.keys import make_keys
-from iarnet.analysis.passes import browser_api_env, dotenv, missing_configs, spring_cloud, sqlite, tokens, traefik
-from iarnet.analysis.passes.bind_address import open_up
-from iarnet.analysis.passes.case_insensitive_paths import spell
-from iarnet.analysis.passes.db_migrations import make_tables
-from iarnet.analysis.passes.dev_containers import leave_out
-from iarnet.analysis.passes.force_https import answer_plainly
-from iarnet.analysis.passes.forwarding import forward
-from iarnet.analysis.passes.frontend_api_urls import lead
-from iarnet.analysis.passes.gitignored_data_dirs import keep_ignored
-from iarnet.analysis.passes.hardcoded_db_credentials import log_in
-from iarnet.analysis.passes.localhost_db_env import bring_home
-from iarnet.analysis.passes.localhost_service_urls import find_neighbours
-from iarnet.analysis.passes.mongodb_auth import suit
-from iarnet.analysis.passes.mounted import keep_mounted
-from iarnet.analysis.passes.own_databases import separate
-from iarnet.analysis.passes.own_images import build_own
-from iarnet.analysis.passes.proxying import add_proxies
-from iarnet.analysis.passes.public import say_address, say_it_to_visitors
-from iarnet.analysis.passes.sample_configs import copy_samples
-from iarnet.analysis.passes.schemas import load
-from iarnet.analysis.passes.setup_hints import ask
-from iarnet.analysis.passes.sharing import share_folders
-from iarnet.analysis.passes.trusted_proxy import trust_gateway
-from iarnet.analysis.passes.uploads import keep_uploads
-from iarnet.analysis.passes.volume_ownership import hand_over, hand_over_declared
-from iarnet.analysis.roots import Recogniser, discover
-from iarnet.analysis.settings import add_services, complete_credentials, inject
+from iarnet.analysis.env_examples import fill_env_from_examples
+from iarnet.analysis.generated_secrets import generate_secret_keys
+from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
+from iarnet.analysis.passes.auth_token_defaults import set_token_defaults
+from iarnet.analysis.passes.bind_address import bind_all_interfaces
+from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
+from iarnet.analysis.passes.case_insensitive_paths import link_miscased_paths
+from iarnet.analysis.passes.database_per_component import create_database_per_component
+from iarnet.analysis.passes.db_migrations import add_migration_step
+from iarnet.analysis.passes.dev_containers import drop_dev_containers
+from iarnet.analysis.passes.documented_volumes import add_documented_volumes
+from iarnet.analysis.passes.dotenv import add_dotenv_file, record_dotenv_variables
+from iarnet.analysis.passes.force_https import disable_https_redirect
+from iarnet.analysis.passes.frontend_api_proxy import add_api_proxies
+from iarnet.analysis.passes.frontend_api_urls import proxy_localhost_api_calls
+from iarnet.analysis.passes.gitignored_data_dirs import persist_gitignored_dirs
+from iarnet.analysis.passes.hardcoded_db_credentials import adopt_hardcoded_credentials
+from iarnet.analysis.passes.images_from_source import build_images_from_source
+from iarnet.analysis.passes.localhost_db_env import rewrite_localhost_db_env
+from iarnet.analysis.passes.localhost_service_urls import rewrite_localhost_urls
+from iarnet.analysis.passes.missing_configs import warn_about_missing_files
+from iarnet.analysis.passes.mongodb_auth import match_mongodb_auth
+from iarnet.analysis.passes.nginx_proxy import add_nginx_proxies
+from iarnet.analysis.passes.public_url_env import rewrite_nextjs_public_urls, set_public_url_env
+from iarnet.analysis.passes.sample_configs import copy_sample_configs
+from iarnet.analysis.passes.setup_hints import warn_about_admin_and_url_env
+from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
+from iarnet.analysis.passes.sql_init_scripts import add_sql_init_scripts
+from iarnet.analysis.passes.sqlite_volumes import persist_sqlite_files
+from iarnet.analysis.passes.traefik import use_traefik_file_provider, write_traefik_routes
+from iarnet.analysis.passes.trusted_proxy import trust_forwarded_headers
+from iarnet.analysis.passes.upload_volumes import persist_upload_dirs
+from iarnet.analysis.passes.volume_ownership import chown_dockerfile_volumes, chown_generated_image_volumes
+from iarnet.analysis.passes.worker_volumes import share_volumes_with_workers
+from iarnet.analysis.project_discovery import ProjectDetector, discover_projects
+from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.service_wiring import add_required_services, fill_database_credentials, inject_connection_env
 from iarnet.errors import InvalidComponent, NothingToRun
-from iarnet.models.analysis import Analysis, Warning
+from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.component import Component
-from iarnet.sources.base import Tree
+from iarnet.sources.base import SourceTree
 
-STRUCTURES: tuple[StructureDetector, ...] = (
-    IarnetYaml(), Compose(), Render(), Platforms(), Kamal(), Procfile(), Kubernetes(), Hints(), Dockerfile()
+DECLARATION_READERS: tuple[DeclarationReader, ...] = (
+    IarnetYamlReader(), ComposeReader(), RenderBlueprintReader(), PaasConfigReader(), KamalReader(),
+    ProcfileReader(), KubernetesReader(), MetadataFileReader(), DockerfileReader()
 )  # fmt: skip
 MAX_COMPONENTS = 200
 MAX_EVIDENCE = 5_000
 MAX_WARNINGS = 500
 
+PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
+    # Backing services and edges.
+    write_traefik_routes,
+    record_dotenv_variables,  # Before the passes that look at which variables the code reads.
+    rewrite_localhost_db_env,  # Before services are added: a remaining localhost value implies a missing database.
+    add_required_services,  # Before the passes that configure backing services or connect to them.
+    fill_database_credentials,
+    rewrite_kafka_listeners,  # Before connections are resolved: clients use the advertised port.
+    adopt_hardcoded_credentials,  # Replaces the generated credentials, so it follows the passes that set them.
+    add_sql_init_scripts,
+    proxy_localhost_api_calls,  # Before infer_edges, which refines the edges that this adds.
+    infer_edges,  # The next three passes follow these edges.
+    create_database_per_component,  # Chooses the database names that inject_connection_env uses.
+    match_mongodb_auth,  # Changes the credentials and URLs that inject_connection_env uses.
+    # Environment variables. The first value wins, so specific sources come before generic defaults.
+    inject_connection_env,
+    rewrite_localhost_urls,  # Skips lines that mention a variable that is already set.
+    add_api_proxies,  # Applies the configuration from proxy_localhost_api_calls.
+    generate_secret_keys,
+    fill_env_from_examples,
+    set_token_defaults,
+    # Setup steps and persistent data.
+    add_migration_step,
+    chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.
+    persist_sqlite_files,  # Skips components that have a volume, so it precedes the passes that add one.
+    persist_upload_dirs,
+    persist_gitignored_dirs,
+    copy_sample_configs,  # After the data directories are created, since it may copy into one.
+    add_documented_volumes,  # A fallback for components that still have no volume.
+    share_volumes_with_workers,  # After every pass that adds a volume.
+    # Running in a container behind the gateway.
+    disable_https_redirect,
+    trust_forwarded_headers,
+    set_public_url_env,
+    rewrite_nextjs_public_urls,  # Needs the values from set_public_url_env.
+    add_dotenv_file,
+    bind_all_interfaces,
+    link_miscased_paths,
+    chown_dockerfile_volumes,  # Inlines the repository's Dockerfile, which earlier passes would take as generated.
+    # Warnings, then whatever is still unset.
+    warn_about_missing_files,
+    warn_about_admin_and_url_env,  # Reports only variables that no earlier pass has set.
+    configure_spring_cloud_clients,
+    publish_browser_api_ports,  # Marks the ports that apply_defaults publishes.
+    apply_defaults,  # Last: health checks, resources and publishing depend on the final commands and edges.
+)
+"""The passes that refine the detected components, in order. Each modifies the draft in place."""
+
 
 def analyze(
-    tree: Tree,
+    tree: SourceTree,
     ecosystems: Sequence[Ecosystem] = ECOSYSTEMS,
-    structures: Sequence[StructureDetector] = STRUCTURES,
+    readers: Sequence[DeclarationReader] = DECLARATION_READERS,
 ) -> Analysis:
-    """Read-only and deterministic: the same tree gives the same analysis. Nothing of the repository is run.
+    """Analyze a source tree without running any of its code. The same tree always gives the same result.
 
-    `structures` and `ecosystems` come strongest first. Raises `InvalidComponent` (with file and line) for a
-    declaration that is broken, `NothingToRun` when there is no component.
+    Args:
+        tree: The repository's files.
+        ecosystems: Project detectors, highest priority first.
+        readers: Declaration readers, highest priority first.
+
+    Raises:
+        InvalidComponent: A declaration is invalid. The error includes the file and line.
+        NothingToRun: No component was found.
     """
     files = TreeFiles(tree)
-    findings = _what_runs(files, ecosystems, structures)
-    _what_it_needs(files, findings)
-    _what_comes_before(files, findings)
-    spring_cloud.find_each_other(findings)
-    browser_api_env.visit(files, findings)
-    apply_defaults(findings)
-    return _analysis(tree.hash, files, findings)
+    app = _detect_components(files, ecosystems, readers)
+    for run_pass in PASSES:
+        run_pass(files, app)
+    return _build_analysis(tree.hash, files, app)
 
 
-def _what_runs(
-    files: TreeFiles, ecosystems: Sequence[Ecosystem], structures: Sequence[StructureDetector]
-) -> Findings:
-    """Components, as they are declared and as their code shows."""
-    findings = declared(files, structures)
-    leave_out(findings)
-    recognise = Recogniser(files, ecosystems)
-    build_own(files, recognise, findings)
-    if not findings.whole:
-        discover(files, recognise, structures, findings)
-    _refuse_extremes(findings, ecosystems, structures)
-    traefik.prepare(files, findings)
-    complete(files, recognise, findings)
-    add_proxies(files, findings)
-    assume_ports(files, findings)
-    return findings
+def _detect_components(
+    files: TreeFiles, ecosystems: Sequence[Ecosystem], readers: Sequence[DeclarationReader]
+) -> AppDraft:
+    """Find the components, from declarations and from the source code."""
+    app = merge_declarations(files, readers)
+    drop_dev_containers(app)
+    detect_project = ProjectDetector(files, ecosystems)
+    build_images_from_source(files, detect_project, app)
+    if not app.declared_by:
+        discover_projects(files, detect_project, readers, app)
+    _check_component_count(app, ecosystems, readers)
+    use_traefik_file_provider(files, app)
+    enrich_components(files, detect_project, app)
+    add_nginx_proxies(files, app)
+    assume_ports(files, app)
+    return app
 
 
-def _what_it_needs(files: TreeFiles, findings: Findings) -> None:
-    """Services, edges, and the settings that say where they are."""
-    traefik.route(findings)
-    dotenv.note(files, findings)
-    bring_home(findings)
-    add_services(findings)
-    complete_credentials(findings)
-    advertise(findings)
-    log_in(files, findings)
-    load(files, findings)
-    lead(files, findings)
-    connect(files, findings)
-    separate(files, findings)
-    suit(files, findings)
-    inject(files, findings)
-    find_neighbours(files, findings)
-    forward(files, findings)
-    make_keys(files, findings)
-    samples.fill(files, findings)
-    tokens.settle(findings)
-
-
-def _what_comes_before(files: TreeFiles, findings: Findings) -> None:
-    """What people do by hand before a first start, and what is to outlive the next one."""
-    make_tables(files, findings)
-    hand_over_declared(findings)
-    sqlite.keep(files, findings)
-    keep_uploads(files, findings)
-    keep_ignored(files, findings)
-    copy_samples(files, findings)
-    keep_mounted(files, findings)
-    share_folders(findings)
-    answer_plainly(files, findings)
-    trust_gateway(findings)
-    say_address(findings)
-    say_it_to_visitors(findings)
-    dotenv.lay(files, findings)
-    open_up(files, findings)
-    spell(files, findings)
-    hand_over(files, findings)
-    missing_configs.tell(files, findings)
-    ask(files, findings)
-
-
-def _refuse_extremes(
-    findings: Findings, ecosystems: Sequence[Ecosystem], structures: Sequence[StructureDetector]
+def _check_component_count(
+    app: AppDraft, ecosystems: Sequence[Ecosystem], readers: Sequence[DeclarationReader]
 ) -> None:
-    if not findings.drafts:
-        looked = ", ".join([*(s.name for s in structures), *(e.name for e in ecosystems)])
-        passed_over = "; ".join(f"{warning.file}: {warning.message}" for warning in findings.warnings)
+    if not app.drafts:
+        detectors = ", ".join([*(s.name for s in readers), *(e.name for e in ecosystems)])
+        skipped = " ".join(f"{warning.file}: {warning.message}" for warning in app.warnings)
         raise NothingToRun(
-            "no component was found in this repository" + (f" ({passed_over})" if passed_over else ""),
-            hint=f"looked for: {looked}. Add a Dockerfile, or an iarnet.yaml that says what runs",
+            "No components were found in this repository." + (f" Skipped: {skipped}" if skipped else ""),
+            hint=f"Add a Dockerfile, or an iarnet.yaml that declares the components. Detectors tried: {detectors}.",
         )
-    if len(findings.drafts) > MAX_COMPONENTS:
+    if len(app.drafts) > MAX_COMPONENTS:
         raise InvalidComponent(
-            f"{len(findings.drafts)} components; an app has at most {MAX_COMPONENTS}",
-            hint="choose a folder of the repository (`subdir`), or declare the components in iarnet.yaml",
+            f"Found {len(app.drafts)} components; the limit per application is {MAX_COMPONENTS}.",
+            hint="Select a subdirectory of the repository (`subdir`), or declare the components in iarnet.yaml.",
         )
 
 
-def _analysis(tree: str, files: TreeFiles, findings: Findings) -> Analysis:
-    components = tuple(_harmless(_component(draft), draft) for draft in findings.drafts)
-    warnings = [*findings.warnings, *(w for draft in findings.drafts for w in draft.warnings)]
+def _build_analysis(tree: str, files: TreeFiles, app: AppDraft) -> Analysis:
+    components = tuple(_drop_privileged_capabilities(_validate_component(draft), draft) for draft in app.drafts)
+    warnings = [*app.warnings, *(w for draft in app.drafts for w in draft.warnings)]
     if files.exhausted:
-        warnings.append(Warning(code="bounded", message="the repository is so large that not all of it was read"))
+        warnings.append(
+            AnalysisWarning(
+                code="read-limit-reached",
+                message="The repository exceeds the read limit. Some files were not analyzed.",
+            )
+        )
     return Analysis(
         tree=tree,
         components=components,
-        edges=tuple(sorted(findings.edges, key=lambda edge: (edge.from_, edge.to))),
-        evidence=(*(e for draft in findings.drafts for e in draft.evidence), *findings.evidence)[:MAX_EVIDENCE],
+        edges=tuple(sorted(app.edges, key=lambda edge: (edge.from_, edge.to))),
+        evidence=(*(e for draft in app.drafts for e in draft.evidence), *app.evidence)[:MAX_EVIDENCE],
         warnings=tuple(dict.fromkeys(warnings))[:MAX_WARNINGS],
     )
 
 
-def _component(draft: Draft) -> Component:
+def _validate_component(draft: ComponentDraft) -> Component:
     try:
-        return draft.finish()
+        return draft.to_component()
     except ValidationError as error:
         first = error.errors()[0]
         field = ".".join(str(part) for part in first["loc"])
         raise InvalidComponent(
             f"{draft.name}.{field}: {first['msg']}",
-            where=next((e.place for e in draft.evidence), draft.root or draft.name),
+            where=next((e.location for e in draft.evidence), draft.root or draft.name),
             component=draft.name,
         ) from error
 
 
-def _harmless(component: Component, draft: Draft) -> Component:
-    """Without what a repository can't grant itself."""
-    if not component.powers:
+def _drop_privileged_capabilities(component: Component, draft: ComponentDraft) -> Component:
+    """Remove privileged capabilities, which only the user can grant, and warn about them."""
+    if not component.privileged_capabilities:
         return component
-    asked = " ".join(component.capabilities)
+    requested = " ".join(component.capabilities)
     draft.warn(
         "capability-withheld",
-        f"{draft.name} asks for {', '.join(component.powers)}, which only you can grant:"
-        f' --set {draft.name}.capabilities="{asked}"',
+        f"{draft.name} requests privileged capabilities ({', '.join(component.privileged_capabilities)}). "
+        f'To grant them, pass --set {draft.name}.capabilities="{requested}"',
     )
-    kept = tuple(name for name in component.capabilities if name not in component.powers)
-    return component.model_copy(update={"capabilities": kept})
+    unprivileged = tuple(name for name in component.capabilities if name not in component.privileged_capabilities)
+    return component.model_copy(update={"capabilities": unprivileged})

@@ -1,4 +1,4 @@
-"""Who says what is in a repository: the built-in analysis, or a program elsewhere."""
+"""The repository analyzer interface, implemented by the built-in analyzer and by the client for external ones."""
 
 import hashlib
 from functools import cache
@@ -9,31 +9,38 @@ import iarnet.analysis
 from iarnet.models.analysis import Analysis
 
 
-class Analyser(Protocol):
-    async def analyze(self, app: str, tree: str, folder: str) -> Analysis:
-        """Of the folder of a tree that was fetched for the app; "" is all of it. Raises `NotFound` when that is not
-        here, `InvalidComponent`, `NothingToRun`."""
+class Analyzer(Protocol):
+    """A service that detects the components of a repository."""
+
+    async def analyze(self, app: str, tree: str, subdir: str) -> Analysis:
+        """Analyze a directory of a Git tree that was fetched for the app. An empty `subdir` means the whole tree.
+
+        Raises:
+            NotFound: The tree or directory is not on this node.
+            InvalidComponent: The repository declares an invalid component.
+            NothingToRun: No component was detected.
+        """
         ...
 
 
-FELL_BACK = "analyser-failed"
-"""The code of the warning that somebody else was asked, and could not say."""
+ANALYZER_FALLBACK_WARNING = "analyser-failed"
+"""Code of the warning that the external analyzer failed and the built-in one was used instead."""
 
 
 @cache
-def edition() -> str:
-    """Another one whenever the built-in analysis may say something else: a digest of its own source."""
+def analyzer_digest() -> str:
+    """Return a digest of the built-in analyzer's source code, which changes whenever its results may change."""
     digest = hashlib.sha256()
     for path in sorted(Path(iarnet.analysis.__path__[0]).rglob("*.py")):
         digest.update(path.read_bytes())
     return digest.hexdigest()[:16]
 
 
-def is_current(analysis: Analysis) -> bool:
-    """Whether this version of the program has made it. What an older one did not understand, this one may."""
-    return analysis.analyzer_digest == edition()
+def is_analysis_current(analysis: Analysis) -> bool:
+    """Return whether this version of the analyzer produced the analysis. A newer version may detect more."""
+    return analysis.analyzer_digest == analyzer_digest()
 
 
-def is_final(analysis: Analysis) -> bool:
-    """Whether asking again would change nothing."""
-    return all(warning.code != FELL_BACK for warning in analysis.warnings)
+def is_analysis_final(analysis: Analysis) -> bool:
+    """Return whether repeating the analysis would give the same result, that is, it is not a fallback result."""
+    return all(warning.code != ANALYZER_FALLBACK_WARNING for warning in analysis.warnings)

@@ -1,4 +1,4 @@
-"""A program elsewhere that analyses, asked over gRPC; the built-in analysis stands in for it."""
+"""A gRPC client for an external analyzer, with the built-in analyzer as fallback."""
 
 import asyncio
 from collections.abc import Mapping
@@ -8,109 +8,144 @@ from typing import Any
 
 import structlog
 
-from iarnet.analysis.document import document
+from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis_service import response_parser
-from iarnet.analysis_service.base import FELL_BACK, Analyser
-from iarnet.analysis_service.temp_dirs import Scratch, write_out
+from iarnet.analysis_service.base import ANALYZER_FALLBACK_WARNING, Analyzer
+from iarnet.analysis_service.temp_dirs import TempDirectories, extract_tree
 from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable
-from iarnet.models.analysis import Analysis, Warning
-from iarnet.sources.base import Sources
+from iarnet.models.analysis import Analysis, AnalysisWarning
+from iarnet.sources.base import SourceStore
 
-_MAX_ANSWER = 16 << 20
+_MAX_RESPONSE_BYTES = 16 << 20
 log = structlog.get_logger()
 
 
 @dataclass(frozen=True, kw_only=True)
-class ExternalAnalyser:
-    """`iarnet.analysis_service.base.Analyser`. It gets the path of a folder, which it must be able to read.
+class ExternalAnalyzer:
+    """An `Analyzer` that calls an external `CodeAnalysisService`.
 
-    `address` is `host:port`, `timeout_s` for the answer. Without a `ca_file`, TLS trusts whom gRPC trusts.
+    The service receives the path of a temporary checkout, which it must be able to read. `address` is `host:port`,
+    and `timeout_s` applies to the call. Without `ca_file`, TLS uses gRPC's default root certificates.
     """
 
     address: str
     timeout_s: float
-    sources: Sources
-    scratch: Scratch
-    instead: Analyser
+    sources: SourceStore
+    temp_dirs: TempDirectories
+    fallback: Analyzer
     token_file: Path | None = None
     tls: bool = False
     ca_file: Path | None = None
 
-    async def analyze(self, app: str, tree: str, folder: str) -> Analysis:
-        """What it says; what the built-in one says, with a warning, when it says nothing that can be used."""
+    async def analyze(self, app: str, tree: str, subdir: str) -> Analysis:
+        """Return the external analysis, or the built-in one with a warning if the call fails or its result is
+        invalid.
+        """
         try:
-            said = await self._asked(app, tree, folder)
-            return response_parser.credible(response_parser.analysis(await self._completed(said, app, tree, folder)))
+            response = await self._request_analysis(app, tree, subdir)
+            return response_parser.validate_analysis(
+                response_parser.parse_analysis(await self._complete_components(response, app, tree, subdir))
+            )
         except (IarnetError, OSError) as error:
-            why = error.message if isinstance(error, IarnetError) else str(error)
-        log.warning("the analyser can't be used", address=self.address, app=app, reason=why)
-        found = await self.instead.analyze(app, tree, folder)
-        message = f"the analyser at {self.address}: {why}; this is what the built-in one says"
-        return found.model_copy(update={"warnings": (Warning(code=FELL_BACK, message=message), *found.warnings)})
+            reason = error.message if isinstance(error, IarnetError) else str(error)
+        log.warning("external analyzer failed", address=self.address, app=app, reason=reason)
+        fallback_result = await self.fallback.analyze(app, tree, subdir)
+        message = (
+            f"the external analyzer at {self.address} failed ({reason.removesuffix('.')}); used the built-in "
+            "analyzer instead"
+        )
+        return fallback_result.model_copy(
+            update={
+                "warnings": (
+                    AnalysisWarning(code=ANALYZER_FALLBACK_WARNING, message=message),
+                    *fallback_result.warnings,
+                )
+            }
+        )
 
-    async def _asked(self, app: str, tree: str, folder: str) -> dict[str, Any]:
+    async def _request_analysis(self, app: str, tree: str, subdir: str) -> dict[str, Any]:
         from iarnet.analysis_service import proto_mapping
 
-        async with self.scratch.folder() as place:
-            await write_out(self.sources, app, tree, folder, place)
-            encoded = await self._call(proto_mapping.METHOD, proto_mapping.request(str(place)))
-        return await asyncio.to_thread(proto_mapping.answered, encoded)
+        async with self.temp_dirs.create() as checkout:
+            await extract_tree(self.sources, app, tree, subdir, checkout)
+            encoded = await self._call(
+                proto_mapping.ANALYZE_CODE_METHOD, proto_mapping.encode_analysis_request(str(checkout))
+            )
+        return await asyncio.to_thread(proto_mapping.decode_analysis_response, encoded)
 
     async def _call(self, method: str, request: bytes) -> bytes:
-        # Imported with the first question: it would be part of every start.
+        # Imported on first use to keep node startup fast.
         import grpc
 
-        # Neither an answer without end, nor a proxy of the environment in between.
-        options = [("grpc.max_receive_message_length", _MAX_ANSWER), ("grpc.enable_http_proxy", 0)]
-        token, authorities = await asyncio.gather(_read(self.token_file), _read(self.ca_file))
+        # Limit the response size, and ignore proxies configured in the environment.
+        options = [("grpc.max_receive_message_length", _MAX_RESPONSE_BYTES), ("grpc.enable_http_proxy", 0)]
+        token, root_certificates = await asyncio.gather(
+            _read_optional_file(self.token_file), _read_optional_file(self.ca_file)
+        )
         if self.tls:
-            channel = grpc.aio.secure_channel(self.address, grpc.ssl_channel_credentials(authorities), options)
+            channel = grpc.aio.secure_channel(self.address, grpc.ssl_channel_credentials(root_certificates), options)
         else:
             channel = grpc.aio.insecure_channel(self.address, options)
-        metadata = [("authorization", f"Bearer {_text(token)}")] if token else []
+        metadata = [("authorization", f"Bearer {_decode_token(token)}")] if token else []
         async with channel:
             try:
-                answer = await channel.unary_unary(method)(request, timeout=self.timeout_s, metadata=metadata)
+                response = await channel.unary_unary(method)(request, timeout=self.timeout_s, metadata=metadata)
             except grpc.aio.AioRpcError as error:
-                raise _unusable(error.code().name, error.details() or "", self.timeout_s) from error
-        return bytes(answer)
+                raise _rpc_error(error.code().name, error.details() or "", self.timeout_s) from error
+        return bytes(response)
 
-    async def _completed(self, said: dict[str, Any], app: str, tree: str, folder: str) -> Mapping[str, Any]:
-        """The documented messages don't say how a component is made: the built-in analysis does, by its name."""
-        components = said.get("components", [])
+    async def _complete_components(
+        self, response: dict[str, Any], app: str, tree: str, subdir: str
+    ) -> Mapping[str, Any]:
+        """Complete components that have no image or build with the built-in analyzer's component of the same name.
+
+        The documented messages don't describe how a component is built.
+        """
+        components = response.get("components", [])
         if not components:
-            raise InvalidInput("it names no component")
-        if all(_is_whole(each) for each in components):
-            return said
-        own = document(await self.instead.analyze(app, tree, folder))
-        known = {each["id"]: each for each in own["components"]}
-        whole = [each if _is_whole(each) else _over(known, each) for each in components]
-        return {**said, "components": whole, "evidence": [*said.get("evidence", []), *own["evidence"]]}
+            raise InvalidInput("The response contains no components.")
+        if all(_has_image_or_build(each) for each in components):
+            return response
+        built_in = analysis_to_json(await self.fallback.analyze(app, tree, subdir))
+        built_in_components = {each["id"]: each for each in built_in["components"]}
+        completed = [
+            each if _has_image_or_build(each) else _merge_with_built_in(built_in_components, each)
+            for each in components
+        ]
+        return {
+            **response,
+            "components": completed,
+            "evidence": [*response.get("evidence", []), *built_in["evidence"]],
+        }
 
 
-def _is_whole(component: Mapping[str, Any]) -> bool:
+def _has_image_or_build(component: Mapping[str, Any]) -> bool:
     return "image" in component or "build" in component
 
 
-def _over(known: Mapping[str, Mapping[str, Any]], said: Mapping[str, Any]) -> Mapping[str, Any]:
-    name = str(said.get("id", ""))
-    if name not in known:
-        raise InvalidInput(f"it does not say how {name!r} is made, and the built-in analysis knows no such component")
-    return {**known[name], **said}
+def _merge_with_built_in(
+    built_in_components: Mapping[str, Mapping[str, Any]], external: Mapping[str, Any]
+) -> Mapping[str, Any]:
+    name = str(external.get("id", ""))
+    if name not in built_in_components:
+        raise InvalidInput(f"Component {name!r} has no image or build, and the built-in analyzer did not detect it.")
+    return {**built_in_components[name], **external}
 
 
-async def _read(file: Path | None) -> bytes | None:
+async def _read_optional_file(file: Path | None) -> bytes | None:
     return await asyncio.to_thread(file.read_bytes) if file else None
 
 
-def _text(token: bytes) -> str:
-    found = token.decode("ascii", "replace").strip()
-    if not (found.isascii() and found.isprintable()):
-        raise InvalidInput("the file with its token holds something else", where="analysis.token_file")
-    return found
+def _decode_token(token: bytes) -> str:
+    text = token.decode("ascii", "replace").strip()
+    if not (text.isascii() and text.isprintable()):
+        raise InvalidInput(
+            "The token file must contain only printable ASCII characters.", where="analysis.token_file"
+        )
+    return text
 
 
-def _unusable(status: str, details: str, timeout_s: float) -> NodeUnreachable:
+def _rpc_error(status: str, details: str, timeout_s: float) -> NodeUnreachable:
     if status == "DEADLINE_EXCEEDED":
-        return NodeUnreachable(f"no answer within {timeout_s:g} s")
-    return NodeUnreachable(f"{status}: {response_parser.plain(details)}")
+        return NodeUnreachable(f"No response within {timeout_s:g} s.")
+    return NodeUnreachable(f"{status}: {response_parser.sanitize_text(details)}")

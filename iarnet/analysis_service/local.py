@@ -1,20 +1,21 @@
-"""The analysis that is part of this program."""
+"""The built-in, in-process repository analyzer."""
 
 import asyncio
 from collections.abc import Callable
 
 from iarnet.models.analysis import Analysis
-from iarnet.sources.base import Sources, Tree
+from iarnet.sources.base import SourceStore, SourceTree
 
 
-class BuiltIn:
-    """`iarnet.analysis_service.base.Analyser`. `analyze` is pure, and takes a while: it runs in a thread."""
+class BuiltInAnalyzer:
+    """An `Analyzer` that runs the pure `analyze` function on fetched source trees."""
 
-    def __init__(self, sources: Sources, analyze: Callable[[Tree], Analysis]) -> None:
+    def __init__(self, sources: SourceStore, analyze: Callable[[SourceTree], Analysis]) -> None:
         self._sources = sources
         self._analyze = analyze
 
-    async def analyze(self, app: str, tree: str, folder: str) -> Analysis:
-        whole = await self._sources.tree(app, tree)
-        part = whole.subtree(folder) if folder else whole
-        return await asyncio.to_thread(self._analyze, part)
+    async def analyze(self, app: str, tree: str, subdir: str) -> Analysis:
+        """Analyze the directory in a thread, because the analysis is CPU-bound."""
+        root = await self._sources.tree(app, tree)
+        subtree = root.subtree(subdir) if subdir else root
+        return await asyncio.to_thread(self._analyze, subtree)

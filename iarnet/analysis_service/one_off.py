@@ -1,34 +1,40 @@
-"""Analysis of a repository that is not imported, and leaves nothing behind."""
+"""One-off analysis of a repository, without importing it or leaving files behind."""
 
 import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
-from iarnet.analysis_service.base import Analyser
-from iarnet.analysis_service.temp_dirs import Scratch
+from iarnet.analysis_service.base import Analyzer
+from iarnet.analysis_service.temp_dirs import TempDirectories
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import GitSource
-from iarnet.sources.base import Sources
+from iarnet.sources.base import SourceStore
 
-_AT_ONCE = 4
-_NAME = "analysis"
+_MAX_CONCURRENT = 4
+_APP_NAME = "analysis"
 
 
-class Unimported:
-    """`sources` makes an object store in a folder; `analyser` is for what lies in there."""
+class OneOffAnalyzer:
+    """Fetches a repository into a temporary directory and analyzes it there.
+
+    `sources` creates a Git object store in a directory, and `analyzer` creates an analyzer for that store.
+    """
 
     def __init__(
-        self, scratch: Scratch, sources: Callable[[Path], Sources], analyser: Callable[[Sources], Analyser]
+        self,
+        temp_dirs: TempDirectories,
+        sources: Callable[[Path], SourceStore],
+        analyzer: Callable[[SourceStore], Analyzer],
     ) -> None:
-        self._scratch = scratch
+        self._temp_dirs = temp_dirs
         self._sources = sources
-        self._analyser = analyser
-        self._turns = asyncio.Semaphore(_AT_ONCE)
+        self._analyzer = analyzer
+        self._semaphore = asyncio.Semaphore(_MAX_CONCURRENT)
 
     async def analyze(self, git: GitSource) -> Analysis:
-        """Raises as `Sources.fetch` and `Analyser.analyze` do."""
-        async with self._turns, self._scratch.folder() as place:
-            sources = self._sources(place)
-            source = await sources.fetch(_NAME, git, await sources.resolve(git))
-            found = await self._analyser(sources).analyze(_NAME, source.tree, git.subdir)
-            return found.model_copy(update={"tree": source.part})
+        """Fetch and analyze a repository. Errors of the fetch and of the analyzer propagate."""
+        async with self._semaphore, self._temp_dirs.create() as directory:
+            sources = self._sources(directory)
+            source = await sources.fetch(_APP_NAME, git, await sources.resolve(git))
+            analysis = await self._analyzer(sources).analyze(_APP_NAME, source.tree, git.subdir)
+            return analysis.model_copy(update={"tree": source.app_tree})

@@ -1,4 +1,4 @@
-"""What a `project_path` names: code beneath the workspace directory, and nothing else of this machine."""
+"""Resolution of a request's `project_path` to source code, confined to the workspace directory."""
 
 import asyncio
 import os
@@ -6,68 +6,103 @@ import stat
 from pathlib import Path, PurePosixPath
 
 from iarnet.errors import Forbidden, InvalidInput, NotFound
-from iarnet.sources.base import Sources, Tree
-from iarnet.sources.folder import FolderTree
-from iarnet.store.base import Facts
+from iarnet.sources.base import SourceStore, SourceTree
+from iarnet.sources.directory_tree import DirectoryTree
+from iarnet.store.base import RevisionRepository
 
 _WHERE = "project_path"
-_OBJECTS = ".git"
+_BARE_REPOSITORY_SUFFIX = ".git"
 
 
-class Projects:
-    def __init__(self, workspace: Path, facts: Facts, sources: Sources, *, max_bytes: int, max_files: int) -> None:
+class ProjectPathResolver:
+    """Resolves project paths to directories or imported repositories in the workspace directory."""
+
+    def __init__(
+        self, workspace: Path, revisions: RevisionRepository, sources: SourceStore, *, max_bytes: int, max_files: int
+    ) -> None:
         self._workspace = workspace.absolute()
-        self._facts = facts
+        self._revisions = revisions
         self._sources = sources
         self._max_bytes = max_bytes
         self._max_files = max_files
 
-    async def tree(self, project_path: str) -> Tree:
-        """Raises `InvalidInput` for what is no path of a project, `Forbidden` for one that leads out, `NotFound`,
-        `SourceTooLarge`."""
-        first, *rest = self._parts(project_path)
-        if first.endswith(_OBJECTS):
-            return await self._imported(first.removesuffix(_OBJECTS), "/".join(rest))
-        return await asyncio.to_thread(self._folder, (first, *rest))
+    async def tree(self, project_path: str) -> SourceTree:
+        """Return the source tree at `project_path`. `<app>.git` refers to the app's last imported commit.
 
-    def _parts(self, project_path: str) -> tuple[str, ...]:
-        """Below the workspace directory. What begins with a dot there is the node's own: keys, among others."""
+        Raises:
+            InvalidInput: The path is malformed.
+            Forbidden: The path leaves the workspace directory, is hidden, or contains a symbolic link.
+            NotFound: The project does not exist.
+            SourceTooLarge: The directory exceeds the size or file count limit.
+        """
+        first, *rest = self._validate_path(project_path)
+        if first.endswith(_BARE_REPOSITORY_SUFFIX):
+            return await self._imported_tree(first.removesuffix(_BARE_REPOSITORY_SUFFIX), "/".join(rest))
+        return await asyncio.to_thread(self._directory_tree, (first, *rest))
+
+    def _validate_path(self, project_path: str) -> tuple[str, ...]:
+        """Return the path's segments relative to the workspace directory.
+
+        Top-level dot entries are refused because they hold the node's own data, including keys.
+        """
         if not project_path or "\0" in project_path or len(project_path) > 4096:
-            raise InvalidInput("no path of a project", where=_WHERE, hint="give a folder of the workspace directory")
+            raise InvalidInput(
+                "The project path is invalid.",
+                where=_WHERE,
+                hint="Specify a directory inside the workspace directory.",
+            )
         path = PurePosixPath(project_path)
         if ".." in path.parts:
-            raise InvalidInput("`..` leads out of where it stands", where=_WHERE, hint="write the path without it")
+            raise InvalidInput(
+                "The project path must not contain `..`.", where=_WHERE, hint="Remove `..` from the path."
+            )
         if path.is_absolute() and not path.is_relative_to(self._workspace):
-            raise _outside()
+            raise _outside_workspace_error()
         parts = path.relative_to(self._workspace).parts if path.is_absolute() else path.parts
         if not parts:
-            raise InvalidInput("the workspace directory is no project", where=_WHERE, hint="name a folder in it")
+            raise InvalidInput(
+                "The workspace directory itself is not a project.",
+                where=_WHERE,
+                hint="Specify a directory inside it.",
+            )
         if parts[0].startswith("."):
-            raise Forbidden("that folder is the node's own", where=_WHERE, hint="name a folder with code")
+            raise Forbidden(
+                "This directory is reserved for the node's own data.",
+                where=_WHERE,
+                hint="Specify a directory that contains source code.",
+            )
         return parts
 
-    async def _imported(self, app: str, folder: str) -> Tree:
-        """Of what is there as a bare repository, what was imported last."""
-        source = await self._facts.source(app)
+    async def _imported_tree(self, app: str, subdir: str) -> SourceTree:
+        """Return the app's last imported tree from its bare repository."""
+        source = await self._revisions.get_source(app)
         if source is None:
-            raise NotFound(f"there is no {app}{_OBJECTS}", where=_WHERE, hint=f"iarnet import URL --name {app}")
+            raise NotFound(
+                f"Repository {app}{_BARE_REPOSITORY_SUFFIX} not found.",
+                where=_WHERE,
+                hint=f"iarnet import URL --name {app}",
+            )
         tree = await self._sources.tree(app, source.tree)
-        part = "/".join(filter(None, (source.git.subdir, folder)))
-        return tree.subtree(part) if part else tree
+        path = "/".join(filter(None, (source.git.subdir, subdir)))
+        return tree.subtree(path) if path else tree
 
-    def _folder(self, parts: tuple[str, ...]) -> Tree:
+    def _directory_tree(self, parts: tuple[str, ...]) -> SourceTree:
         path = self._workspace
         try:
-            for part in parts:
-                path = path / part
+            for segment in parts:
+                path = path / segment
                 if stat.S_ISLNK(os.lstat(path).st_mode):
-                    raise Forbidden("a link may lead out", where=_WHERE, hint="name the folder that it leads to")
-            return FolderTree(path, max_files=self._max_files, max_bytes=self._max_bytes)
+                    raise Forbidden(
+                        "The project path must not contain symbolic links.",
+                        where=_WHERE,
+                        hint="Specify the link's target directory instead.",
+                    )
+            return DirectoryTree(path, max_files=self._max_files, max_bytes=self._max_bytes)
         except (OSError, ValueError) as error:
-            hint = "it must be a folder of the workspace directory that this node may read"
-            raise NotFound(f"there is no project {'/'.join(parts)!r}", where=_WHERE, hint=hint) from error
+            hint = "The path must be a directory inside the workspace directory that this node can read."
+            raise NotFound(f"Project {'/'.join(parts)!r} not found.", where=_WHERE, hint=hint) from error
 
 
-def _outside() -> Forbidden:
-    hint = "put the project into the workspace directory (`workspace_dir`), or give its path relative to that"
-    return Forbidden("that is not beneath the workspace directory", where=_WHERE, hint=hint)
+def _outside_workspace_error() -> Forbidden:
+    hint = "Move the project into the workspace directory (`workspace_dir`), or use a path relative to it."
+    return Forbidden("The project path is outside the workspace directory.", where=_WHERE, hint=hint)

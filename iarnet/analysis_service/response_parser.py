@@ -1,4 +1,4 @@
-"""The documented answer, read back: what `iarnet.analysis.document` writes, or somebody else who knows its form."""
+"""Parsing and validation of analysis JSON, as produced by the built-in analyzer or an external one."""
 
 import re
 from collections import Counter
@@ -8,98 +8,108 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 
 from iarnet.errors import InvalidInput
-from iarnet.models.analysis import Analysis, Evidence, Warning
-from iarnet.models.component import HARMLESS_CAPABILITIES, Component
+from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
 from iarnet.models.edge import Edge
 from iarnet.models.resources import MIB, Resources
 
-_COMPONENTS, _EDGES, _EVIDENCE, _WARNINGS = 200, 10_000, 5_000, 500
-_HINT = "docs/schemas/analysis.schema.json says what an analysis looks like"
+_MAX_COMPONENTS, _MAX_EDGES, _MAX_EVIDENCE, _MAX_WARNINGS = 200, 10_000, 5_000, 500
+_HINT = "See docs/schemas/analysis.schema.json for the analysis format."
 T = TypeVar("T")
 
 
-def analysis(document: Mapping[str, Any]) -> Analysis:
-    """Raises `InvalidInput` for what is no analysis, with the place of the first word that is not understood."""
+def parse_analysis(document: Mapping[str, Any]) -> Analysis:
+    """Parse analysis JSON. Raises `InvalidInput` with the path of the first invalid field."""
     return Analysis(
         tree=str(document.get("tree", "")),
-        components=_each(document, "components", _component),
-        edges=_each(document.get("dag", {}), "edges", Edge.model_validate),
-        evidence=_each(document, "evidence", Evidence.model_validate),
-        warnings=_each(document, "warnings", Warning.model_validate),
+        components=_parse_list(document, "components", _parse_component),
+        edges=_parse_list(document.get("dag", {}), "edges", Edge.model_validate),
+        evidence=_parse_list(document, "evidence", Evidence.model_validate),
+        warnings=_parse_list(document, "warnings", AnalysisWarning.model_validate),
     )
 
 
-def credible(found: Analysis) -> Analysis:
-    """What somebody else says, as far as it can be true. Raises `InvalidInput`: a name that is there twice, an edge
-    to nowhere, a component that can't be made, too many of them."""
-    if len(found.components) > _COMPONENTS or len(found.edges) > _EDGES:
-        most = f"at most {_COMPONENTS} components and {_EDGES} edges are taken"
-        raise InvalidInput(f"{len(found.components)} components and {len(found.edges)} edges; {most}")
-    names = Counter(component.name for component in found.components)
-    if twice := [name for name, times in names.items() if times > 1]:
-        raise InvalidInput(f"the component {twice[0]} is there twice", where="components")
-    if lost := [end for edge in found.edges for end in (edge.from_, edge.to) if end not in names]:
-        raise InvalidInput(f"an edge names {lost[0]}, which is no component", where="edges")
-    if odd := [each.name for each in found.components if (each.image is None) == (each.build is None)]:
-        raise InvalidInput(f"{odd[0]} needs an image or a build, one of the two", where="components")
-    return _withheld(found)
+def validate_analysis(analysis: Analysis) -> Analysis:
+    """Validate an untrusted analysis, and return it without the privileges that only a user can grant.
+
+    Raises:
+        InvalidInput: There are too many components or edges, a component name is duplicated, an edge refers to an
+            unknown component, or a component does not have exactly one of an image and a build.
+    """
+    if len(analysis.components) > _MAX_COMPONENTS or len(analysis.edges) > _MAX_EDGES:
+        limit = f"the limit is {_MAX_COMPONENTS} components and {_MAX_EDGES} edges"
+        raise InvalidInput(
+            f"The analysis has {len(analysis.components)} components and {len(analysis.edges)} edges; {limit}."
+        )
+    names = Counter(component.name for component in analysis.components)
+    if duplicates := [name for name, count in names.items() if count > 1]:
+        raise InvalidInput(f"Duplicate component {duplicates[0]}.", where="components")
+    if unknown := [end for edge in analysis.edges for end in (edge.from_, edge.to) if end not in names]:
+        raise InvalidInput(f"An edge refers to the unknown component {unknown[0]}.", where="edges")
+    if ambiguous := [each.name for each in analysis.components if (each.image is None) == (each.build is None)]:
+        raise InvalidInput(f"{ambiguous[0]} must have either an image or a build, but not both.", where="components")
+    return _drop_privileges(analysis)
 
 
-def plain(text: str) -> str:
-    """What somebody else has written, as it may be shown."""
+def sanitize_text(text: str) -> str:
+    """Make untrusted text safe to display: printable ASCII only, at most 200 characters."""
     return re.sub(r"[^ -~]", "?", text)[:200]
 
 
-def _withheld(found: Analysis) -> Analysis:
-    """Without what only a user can grant, which nobody who analyses can."""
+def _drop_privileges(analysis: Analysis) -> Analysis:
+    """Replace privileged Linux capabilities with warnings, and truncate the evidence and warning lists.
+
+    Only a user can grant such capabilities; an analyzer can't.
+    """
     warnings = tuple(
-        Warning(
+        AnalysisWarning(
             code="capability-withheld",
-            message=f"{component.name} is to have {', '.join(component.powers)}, which only you can grant:"
+            message=f"{component.name} requests the Linux capabilities"
+            f" {', '.join(component.privileged_capabilities)}, which only you can grant:"
             f' --set {component.name}.capabilities="{" ".join(component.capabilities)}"',
         )
-        for component in found.components
-        if component.powers
+        for component in analysis.components
+        if component.privileged_capabilities
     )
-    return found.model_copy(
+    return analysis.model_copy(
         update={
-            "components": tuple(_harmless(component) for component in found.components),
-            "evidence": found.evidence[:_EVIDENCE],
-            "warnings": (*warnings, *found.warnings)[:_WARNINGS],
+            "components": tuple(_without_privileged_capabilities(component) for component in analysis.components),
+            "evidence": analysis.evidence[:_MAX_EVIDENCE],
+            "warnings": (*warnings, *analysis.warnings)[:_MAX_WARNINGS],
         }
     )
 
 
-def _harmless(component: Component) -> Component:
-    kept = tuple(name for name in component.capabilities if name in HARMLESS_CAPABILITIES)
-    return component.model_copy(update={"capabilities": kept})
+def _without_privileged_capabilities(component: Component) -> Component:
+    allowed = tuple(name for name in component.capabilities if name in UNPRIVILEGED_CAPABILITIES)
+    return component.model_copy(update={"capabilities": allowed})
 
 
-def _each(parts: Mapping[str, Any], name: str, read: Callable[[Any], T]) -> tuple[T, ...]:
-    found = []
-    for number, item in enumerate(parts.get(name, ())):
+def _parse_list(document: Mapping[str, Any], name: str, parse: Callable[[Any], T]) -> tuple[T, ...]:
+    parsed = []
+    for index, item in enumerate(document.get(name, ())):
         try:
-            found.append(read(item))
+            parsed.append(parse(item))
         except ValidationError as error:
             first = error.errors(include_url=False)[0]
-            field = ".".join(str(part) for part in (name, number, *first["loc"]))
-            raise InvalidInput(f"{field}: {plain(first['msg'])}", where=field, hint=_HINT) from error
+            field = ".".join(str(part) for part in (name, index, *first["loc"]))
+            raise InvalidInput(f"{field}: {sanitize_text(first['msg'])}", where=field, hint=_HINT) from error
         except (AttributeError, KeyError, OverflowError, TypeError, ValueError) as error:
-            place = f"{name}.{number}"
-            raise InvalidInput(f"{place}: {plain(str(error))}", where=place, hint=_HINT) from error
-    return tuple(found)
+            path = f"{name}.{index}"
+            raise InvalidInput(f"{path}: {sanitize_text(str(error))}", where=path, hint=_HINT) from error
+    return tuple(parsed)
 
 
-def _component(given: Mapping[str, Any]) -> Component:
-    fields = {name: value for name, value in given.items() if name not in ("id", "type", "requirements")}
-    fields |= {"name": given["id"], "kind": given["type"]}
-    if "requirements" in given:
-        fields["resources"] = _resources(given["requirements"])
+def _parse_component(raw: Mapping[str, Any]) -> Component:
+    fields = {name: value for name, value in raw.items() if name not in ("id", "type", "requirements")}
+    fields |= {"name": raw["id"], "kind": raw["type"]}
+    if "requirements" in raw:
+        fields["resources"] = _parse_resources(raw["requirements"])
     return Component.model_validate(fields)
 
 
-def _resources(given: Mapping[str, Any]) -> Resources:
-    amounts = {name: float(given.get(name, 0)) for name in ("cpu", "memory", "gpu", "storage")}
+def _parse_resources(raw: Mapping[str, Any]) -> Resources:
+    amounts = {name: float(raw.get(name, 0)) for name in ("cpu", "memory", "gpu", "storage")}
     return Resources(
         cpu_millis=round(amounts["cpu"] * 1000),
         memory_bytes=round(amounts["memory"] * MIB),

@@ -1,4 +1,4 @@
-"""`iarnet.yaml`, our own format (docs/schemas/iarnet.schema.json). Strict: a name it does not know is an error."""
+"""Parsing of `iarnet.yaml` (docs/schemas/iarnet.schema.json). Unknown keys are errors."""
 
 import posixpath
 from collections.abc import Callable
@@ -6,13 +6,18 @@ from typing import Any, TypeVar, get_args
 
 from pydantic import ValidationError
 
-from iarnet.analysis.base import Clue, Declared, Files, Structure
-from iarnet.analysis.declarations.compose import fields as compose
-from iarnet.analysis.declarations.quantities import cpu_millis, memory_bytes, program, seconds
-from iarnet.analysis.declarations.yaml_tree import Node, load
-from iarnet.analysis.names import component_name, did_you_mean
+from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import did_you_mean, to_component_name
+from iarnet.analysis.declarations.compose import service_fields as compose
+from iarnet.analysis.declarations.quantities import (
+    command_to_argv,
+    parse_cpu_millis,
+    parse_duration_s,
+    parse_memory_bytes,
+)
+from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
 from iarnet.models.component import (
-    Build,
+    BuildSpec,
     CircuitBreakerLimits,
     ComponentKind,
     EnvVar,
@@ -21,88 +26,93 @@ from iarnet.models.component import (
     Port,
     Volume,
 )
-from iarnet.models.edge import Condition, Edge
+from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.resources import Resources
 
-FILES = ("iarnet.yaml", "iarnet.yml")
-PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")
+_FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
+PORT_PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")
 
-Made = TypeVar("Made")
+_Model = TypeVar("Made")
 
 
-class IarnetYaml:
+class IarnetYamlReader:
+    """Reads the components and dependencies that `iarnet.yaml` declares."""
+
     name = "iarnet.yaml"
-    whole = True
+    describes_whole_app = True
 
-    def read(self, files: Files) -> Structure | None:
-        path = next((name for name in FILES if files.exists(name)), None)
+    def read(self, files: RepoFiles) -> Declaration | None:
+        """Parse `iarnet.yaml`, or return None if there is none. Raises `InvalidComponent` with file and line."""
+        path = next((name for name in _FILE_NAMES if files.exists(name)), None)
         if path is None:
             return None
-        document = load(files, path)
-        top = _known(document, ("components", "version"), "iarnet.yaml")
+        document = load_yaml(files, path)
+        top = _strict_mapping(document, ("components", "version"), "iarnet.yaml")
         components = top["components"].mapping("components") if "components" in top else {}
         if not components:
-            raise document.refuse("iarnet.yaml declares no component", "write `components:` with at least one name")
-        structure = Structure()
+            raise document.error("iarnet.yaml declares no components.", "Add at least one entry under `components:`.")
+        declaration = Declaration()
         for name, node in components.items():
-            if component_name(name) != name:
-                hint = f"lower case, digits and dashes: {component_name(name)}"
-                raise node.refuse(f"{name[:60]!r} is no name of a component", hint)
-            structure.components.append(_component(name, node))
-            _edges(structure, name, node, components)
-        return structure
+            if to_component_name(name) != name:
+                hint = f"Use lowercase letters, digits and dashes, for example {to_component_name(name)}."
+                raise node.error(f"{name[:60]!r} is not a valid component name.", hint)
+            declaration.components.append(_component(name, node))
+            _add_edges(declaration, name, node, components)
+        return declaration
 
 
-def _component(name: str, node: Node) -> Declared:
-    given = _known(node, KEYS, f"component {name}")
-    declared = Declared(name)
-    declared.clues.append(Clue("component", name, node.path, node.line))
-    if "image" in given and ("build" in given or "dockerfile" in given):
-        raise given["image"].refuse(f"{name} has both image and build", "keep one of them")
+def _component(name: str, node: YamlNode) -> DeclaredComponent:
+    spec = _strict_mapping(node, COMPONENT_KEYS, f"Component {name}")
+    declared = DeclaredComponent(name)
+    declared.evidence.append(FieldEvidence("component", name, node.path, node.line))
+    if "image" in spec and ("build" in spec or "dockerfile" in spec):
+        raise spec["image"].error(f"{name} has both image and build.", "Remove one of them.")
     for key, (target, read) in _FIELDS.items():
-        if key in given:
-            declared.facts[target] = read(given[key])
-            declared.clues.append(Clue(target, compose.shown(given[key]), node.path, given[key].line))
+        if key in spec:
+            declared.facts[target] = read(spec[key])
+            declared.evidence.append(
+                FieldEvidence(target, compose.summarize_value(spec[key]), node.path, spec[key].line)
+            )
     declared.root = declared.facts.pop("root", None)
-    _build(declared, given)
+    _add_build(declared, spec)
     env = (*declared.facts.pop("env", ()), *declared.facts.pop("secrets", ()))
     if env:
         declared.facts["env"] = env
-    _publish(declared, given)
+    _add_publish(declared, spec)
     return declared
 
 
-def _build(declared: Declared, given: dict[str, Node]) -> None:
-    """`root` is where the code is, and the build context unless `build` says another."""
-    node = given.get("build") or given.get("dockerfile")
+def _add_build(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+    """Apply `build` and `dockerfile`. `root` is the build context unless `build` sets another."""
+    node = spec.get("build") or spec.get("dockerfile")
     if node is None:
         return
-    details = _known(node, BUILD_KEYS, "build") if isinstance(node.value, dict) else {}
+    details = _strict_mapping(node, BUILD_KEYS, "build") if isinstance(node.value, dict) else {}
     context = declared.root or "."
     if "context" in details:
         context = _path(details["context"])
-    elif "build" in given and not details:
+    elif "build" in spec and not details:
         context = _path(node)
     declared.root = declared.root or context
-    dockerfile = details.get("dockerfile") or given.get("dockerfile")
+    dockerfile = details.get("dockerfile") or spec.get("dockerfile")
     if dockerfile is None and not details:
         declared.facts["context"] = context
         return
     path = _path(dockerfile, context) if dockerfile else posixpath.normpath(posixpath.join(context, "Dockerfile"))
-    args = compose.environment(details["args"], {}) if "args" in details else {}
-    declared.facts["build"] = Build(
+    args = compose.parse_environment(details["args"], {}) if "args" in details else {}
+    declared.facts["build"] = BuildSpec(
         context=context,
         dockerfile=path,
         target=details["target"].text("target") if "target" in details else None,
-        args={name: setting.value or "" for name, setting in args.items()},
+        args={name: arg.value or "" for name, arg in args.items()},
     )
-    declared.clues.append(Clue("build", path, node.path, node.line))
+    declared.evidence.append(FieldEvidence("build", path, node.path, node.line))
 
 
-def _publish(declared: Declared, given: dict[str, Node]) -> None:
-    if "publish" not in given:
+def _add_publish(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+    if "publish" not in spec:
         return
-    node = given["publish"]
+    node = spec["publish"]
     ports: tuple[Port, ...] = declared.facts.get("ports", ())
     if isinstance(node.value, bool):
         declared.facts["publish"] = "auto" if node.value else "no"
@@ -114,104 +124,106 @@ def _publish(declared: Declared, given: dict[str, Node]) -> None:
         declared.facts["publish"] = host
 
 
-def _edges(structure: Structure, name: str, node: Node, components: dict[str, Node]) -> None:
-    given = node.mapping(name)
-    needs = given.get("needs")
+def _add_edges(declaration: Declaration, name: str, node: YamlNode, components: dict[str, YamlNode]) -> None:
+    spec = node.mapping(name)
+    needs = spec.get("needs")
     if needs is None:
         return
     if isinstance(needs.value, dict):
-        wanted = [(key, value, _condition(value)) for key, value in needs.value.items()]
+        dependencies = [(key, value, _condition(value)) for key, value in needs.value.items()]
     else:
-        wanted = [(item.text("needs"), item, None) for item in needs.items("needs")]
-    for target, place, condition in wanted:
+        dependencies = [(item.text("needs"), item, None) for item in needs.items("needs")]
+    for target, entry, condition in dependencies:
         if target not in components:
-            raise place.refuse(f"{name} needs {target!r}, which is no component", did_you_mean(target, components))
+            raise entry.error(f"{name} needs unknown component {target!r}.", did_you_mean(target, components))
         if target == name:
-            raise place.refuse(f"{name} needs itself")
+            raise entry.error(f"{name} cannot depend on itself.")
         declared_kind = components[target].mapping(target).get("kind")
-        default: Condition = "completed" if declared_kind and declared_kind.raw == "job" else "healthy"
-        structure.edges.append(Edge(from_=name, to=target, type="order", condition=condition or default))
-        structure.edge_clues.append(Clue(f"{name}->{target}", condition or default, place.path, place.line))
+        default: DependencyCondition = "completed" if declared_kind and declared_kind.raw == "job" else "healthy"
+        declaration.edges.append(Edge(from_=name, to=target, type="order", condition=condition or default))
+        declaration.edge_evidence.append(
+            FieldEvidence(f"{name}->{target}", condition or default, entry.path, entry.line)
+        )
 
 
-def _condition(node: Node) -> Condition | None:
+def _condition(node: YamlNode) -> DependencyCondition | None:
     if node.value is None:
         return None
     text = node.text("condition")
-    if text not in get_args(Condition):
-        raise node.refuse(f"{text!r} is no condition", did_you_mean(text, get_args(Condition)))
+    if text not in get_args(DependencyCondition):
+        raise node.error(f"{text!r} is not a valid condition.", did_you_mean(text, get_args(DependencyCondition)))
     return text  # type: ignore[return-value]
 
 
-def _known(node: Node, keys: tuple[str, ...], what: str) -> dict[str, Node]:
-    given = node.mapping(what)
-    for key, value in given.items():
+def _strict_mapping(node: YamlNode, keys: tuple[str, ...], label: str) -> dict[str, YamlNode]:
+    spec = node.mapping(label)
+    for key, value in spec.items():
         if key not in keys:
-            raise value.refuse(f"{what} has no {key!r}", did_you_mean(key, keys))
-    return given
+            raise value.error(f"{label} has an unknown key {key!r}.", did_you_mean(key, keys))
+    return spec
 
 
-def _kind(node: Node) -> str:
+def _kind(node: YamlNode) -> str:
     text = node.text("kind")
     if text not in get_args(ComponentKind):
-        raise node.refuse(f"{text!r} is no kind of component", did_you_mean(text, get_args(ComponentKind)))
+        raise node.error(f"{text!r} is not a valid component kind.", did_you_mean(text, get_args(ComponentKind)))
     return text
 
 
-def _path(node: Node, folder: str = ".") -> str:
+def _path(node: YamlNode, directory: str = ".") -> str:
     text = node.text("path")
-    path = posixpath.normpath(posixpath.join(folder, text))
+    path = posixpath.normpath(posixpath.join(directory, text))
     if text.startswith("/") or path.startswith("..") or "\0" in path:
-        raise node.refuse(f"{text!r} lies outside the repository", "write a path relative to its root")
+        raise node.error(f"{text!r} is outside the repository.", "Use a path relative to the repository root.")
     return path
 
 
-def _start(node: Node) -> str:
+def _start_command(node: YamlNode) -> str:
     if isinstance(node.value, list):
-        raise node.refuse("command must be one line of text", "write it as you would type it")
+        raise node.error("command must be a string, not a list.", "Write it as you would type it in a shell.")
     return node.text("command")
 
 
-def _ports(node: Node) -> tuple[Port, ...]:
+def _ports(node: YamlNode) -> tuple[Port, ...]:
     return tuple(_port(item) for item in node.items("ports"))
 
 
-def _port(node: Node) -> Port:
+def _port(node: YamlNode) -> Port:
     if not isinstance(node.value, dict):
         number, _, protocol = node.text("port").partition("/")
-        node = Node({"port": Node(_number(number), node.path, node.line, raw=number)}, node.path, node.line)
+        node = YamlNode({"port": YamlNode(_number(number), node.path, node.line, raw=number)}, node.path, node.line)
         if protocol:
-            node.mapping("port")["protocol"] = Node(protocol, node.path, node.line, raw=protocol)
-    given = _known(node, ("port", "protocol"), "a port")
-    if "port" not in given:
-        raise node.refuse("a port needs `port`")
-    protocol = given["protocol"].text("protocol") if "protocol" in given else "http"
-    if protocol not in PROTOCOLS:
-        raise given["protocol"].refuse(f"{protocol!r} is no protocol", did_you_mean(protocol, PROTOCOLS))
-    return Port.model_validate({"port": _port_number(given["port"]), "protocol": protocol})
+            node.mapping("port")["protocol"] = YamlNode(protocol, node.path, node.line, raw=protocol)
+    spec = _strict_mapping(node, ("port", "protocol"), "A port")
+    if "port" not in spec:
+        raise node.error("A port entry needs the key `port`.")
+    protocol = spec["protocol"].text("protocol") if "protocol" in spec else "http"
+    if protocol not in PORT_PROTOCOLS:
+        raise spec["protocol"].error(f"{protocol!r} is not a valid protocol.", did_you_mean(protocol, PORT_PROTOCOLS))
+    return Port.model_validate({"port": _port_number(spec["port"]), "protocol": protocol})
 
 
 def _number(text: str) -> int | str:
     return int(text) if text.isascii() and text.isdigit() and len(text) < 6 else text
 
 
-def _port_number(node: Node) -> int:
-    number = node.integer("a port")
+def _port_number(node: YamlNode) -> int:
+    number = node.integer("A port")
     if not 0 < number < 65536:
-        raise node.refuse("a port is a number from 1 to 65535")
+        raise node.error("A port must be a number from 1 to 65535.")
     return number
 
 
-def _env(node: Node) -> tuple[EnvVar, ...]:
-    """A name without a value has to be set by the user."""
+def _env(node: YamlNode) -> tuple[EnvVar, ...]:
+    """Parse `env`. A variable without a value must be set by the user."""
     for name, value in node.mapping("env").items():
         _env_name(value, name)
-    settings = compose.environment(node, {})
-    return tuple(EnvVar(name=name, value=s.value, required=s.value is None) for name, s in settings.items())
+    values = compose.parse_environment(node, {})
+    return tuple(EnvVar(name=name, value=s.value, required=s.value is None) for name, s in values.items())
 
 
-def _secrets(node: Node) -> tuple[EnvVar, ...]:
-    """A list of names that the user gives, or a mapping to templates and generated secrets (`component/name`)."""
+def _secrets(node: YamlNode) -> tuple[EnvVar, ...]:
+    """Parse `secrets`: a list of variables that the user must set, or a mapping to secrets (`component/name`)."""
     if not isinstance(node.value, dict):
         return tuple(
             EnvVar(name=_env_name(item, item.text("secrets")), required=True) for item in node.items("secrets")
@@ -224,110 +236,114 @@ def _secrets(node: Node) -> tuple[EnvVar, ...]:
     )
 
 
-def _env_name(node: Node, name: str) -> str:
-    if not compose.env_name(name):
-        raise node.refuse(f"{name[:60]!r} is no name of a setting", "letters, digits and _")
+def _env_name(node: YamlNode, name: str) -> str:
+    if not compose.is_valid_env_name(name):
+        raise node.error(
+            f"{name[:60]!r} is not a valid environment variable name.", "Use letters, digits and underscores."
+        )
     return name
 
 
-def _health(node: Node) -> HealthCheck:
-    """`none`, a path, or a mapping."""
+def _health(node: YamlNode) -> HealthCheck:
+    """Parse `health`: `none`, an HTTP path or a mapping."""
     if not isinstance(node.value, dict):
         text = node.text("health")
         return HealthCheck(type="none") if text == "none" else HealthCheck(type="http", path="/" + text.lstrip("/"))
-    given = _known(node, HEALTH_KEYS, "health")
+    spec = _strict_mapping(node, HEALTH_KEYS, "health")
     facts: dict[str, Any] = {}
-    if "path" in given:
-        facts |= {"type": "http", "path": "/" + given["path"].text("path").lstrip("/")}
-    if "service" in given:
-        facts |= {"type": "grpc", "service": given["service"].text("service")}
-    if "command" in given:
-        facts |= {"type": "command", "command": _vector(given["command"])}
-    if "type" in given:
-        facts["type"] = given["type"].text("type")
+    if "path" in spec:
+        facts |= {"type": "http", "path": "/" + spec["path"].text("path").lstrip("/")}
+    if "service" in spec:
+        facts |= {"type": "grpc", "service": spec["service"].text("service")}
+    if "command" in spec:
+        facts |= {"type": "command", "command": _argv(spec["command"])}
+    if "type" in spec:
+        facts["type"] = spec["type"].text("type")
         if facts["type"] not in HEALTH_TYPES:
-            raise given["type"].refuse(
-                f"{facts['type']!r} is no health check", did_you_mean(facts["type"], HEALTH_TYPES)
+            raise spec["type"].error(
+                f"{facts['type']!r} is not a valid health check type.", did_you_mean(facts["type"], HEALTH_TYPES)
             )
     if facts.get("type") == "command" and not facts.get("command"):
-        raise node.refuse("a health check of type command needs `command`")
-    if "port" in given:
-        facts["port"] = _port_number(given["port"])
+        raise node.error("A health check of type command needs `command`.")
+    if "port" in spec:
+        facts["port"] = _port_number(spec["port"])
     for key, target in (("interval", "interval_s"), ("timeout", "timeout_s"), ("start_period", "start_period_s")):
-        if key in given:
-            facts[target] = _duration(given[key])
-    if "retries" in given:
-        facts["retries"] = max(1, given["retries"].integer("retries"))
-    return _made(HealthCheck, facts, node)
+        if key in spec:
+            facts[target] = _duration(spec[key])
+    if "retries" in spec:
+        facts["retries"] = max(1, spec["retries"].integer("retries"))
+    return _validate(HealthCheck, facts, node)
 
 
-def _limits(node: Node) -> CircuitBreakerLimits:
-    given = _known(node, LIMIT_KEYS, "limits")
-    return _made(CircuitBreakerLimits, {key: value.integer(key) for key, value in given.items()}, node)
+def _limits(node: YamlNode) -> CircuitBreakerLimits:
+    spec = _strict_mapping(node, LIMIT_KEYS, "limits")
+    return _validate(CircuitBreakerLimits, {key: value.integer(key) for key, value in spec.items()}, node)
 
 
-def _ejection(node: Node) -> OutlierDetection:
-    given = _known(node, EJECTION_KEYS, "ejection")
-    facts: dict[str, Any] = {key: given[key].integer(key) for key in ("after", "percent") if key in given}
-    return _made(OutlierDetection, facts | ({"for_s": _duration(given["for"])} if "for" in given else {}), node)
+def _ejection(node: YamlNode) -> OutlierDetection:
+    spec = _strict_mapping(node, EJECTION_KEYS, "ejection")
+    facts: dict[str, Any] = {key: spec[key].integer(key) for key in ("after", "percent") if key in spec}
+    return _validate(OutlierDetection, facts | ({"for_s": _duration(spec["for"])} if "for" in spec else {}), node)
 
 
-def _made(kind: Callable[..., Made], facts: dict[str, Any], node: Node) -> Made:
+def _validate(model: Callable[..., _Model], facts: dict[str, Any], node: YamlNode) -> _Model:
     try:
-        return kind(**facts)
+        return model(**facts)
     except ValidationError as error:
         first = error.errors()[0]
-        raise node.refuse(f"{first['loc'][0]}: {first['msg']}") from error
+        raise node.error(f"{first['loc'][0]}: {first['msg']}.") from error
 
 
-def _vector(node: Node) -> tuple[str, ...]:
+def _argv(node: YamlNode) -> tuple[str, ...]:
     if isinstance(node.value, list):
         return tuple(item.text("command") for item in node.value)
-    return program(node.text("command"), node.where)
+    return command_to_argv(node.text("command"), node.where)
 
 
-def _duration(node: Node) -> float:
-    duration = seconds(node.text("duration"), node.where)
+def _duration(node: YamlNode) -> float:
+    duration = parse_duration_s(node.text("duration"), node.where)
     if duration <= 0:
-        raise node.refuse("a duration must be above zero")
+        raise node.error("A duration must be greater than zero.")
     return duration
 
 
-def _resources(node: Node) -> Resources:
-    given = _known(node, ("cpu", "memory", "storage", "gpu"), "resources")
-    read = {"cpu": ("cpu_millis", cpu_millis), "gpu": ("gpu_millis", cpu_millis)}
-    read |= {"memory": ("memory_bytes", memory_bytes), "storage": ("storage_bytes", memory_bytes)}
-    return Resources(**{read[key][0]: read[key][1](value.text(key), value.where) for key, value in given.items()})
+def _resources(node: YamlNode) -> Resources:
+    spec = _strict_mapping(node, ("cpu", "memory", "storage", "gpu"), "resources")
+    read = {"cpu": ("cpu_millis", parse_cpu_millis), "gpu": ("gpu_millis", parse_cpu_millis)}
+    read |= {"memory": ("memory_bytes", parse_memory_bytes), "storage": ("storage_bytes", parse_memory_bytes)}
+    return Resources(**{read[key][0]: read[key][1](value.text(key), value.where) for key, value in spec.items()})
 
 
-def _volumes(node: Node) -> tuple[Volume, ...]:
-    """`name: /path`, or a list of `name:/path`."""
+def _volumes(node: YamlNode) -> tuple[Volume, ...]:
+    """Parse `volumes`: a mapping of `name: /path`, or a list of `name:/path`."""
     if isinstance(node.value, dict):
         pairs = [(name, value.text("volumes"), value) for name, value in node.value.items()]
     else:
         pairs = [(*item.text("volumes").partition(":")[::2], item) for item in node.items("volumes")]
-    return tuple(_volume(name, path, place) for name, path, place in pairs)
+    return tuple(_volume(name, path, entry) for name, path, entry in pairs)
 
 
-def _volume(name: str, path: str, node: Node) -> Volume:
+def _volume(name: str, path: str, node: YamlNode) -> Volume:
     try:
         return Volume(name=name, path=path)
     except ValueError as error:
-        raise node.refuse(f"{name[:40]}:{path[:60]} is no volume", "write name:/path/in/container") from error
+        raise node.error(
+            f"{name[:40]}:{path[:60]} is not a valid volume.", "Use the form name:/path/in/container."
+        ) from error
 
 
-def _replicas(node: Node) -> int:
+def _replicas(node: YamlNode) -> int:
     number = node.integer("replicas")
     if not 0 <= number <= 100:
-        raise node.refuse("replicas must be 0 to 100")
+        raise node.error("replicas must be between 0 and 100.")
     return number
 
 
-_FIELDS: dict[str, tuple[str, Callable[[Node], Any]]] = {
+_FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "root": ("root", _path),
     "kind": ("kind", _kind),
     "image": ("image", lambda node: node.text("image")),
-    "command": ("start_command", _start),
+    "command": ("start_command", _start_command),
     "ports": ("ports", _ports),
     "env": ("env", _env),
     "secrets": ("secrets", _secrets),
@@ -338,10 +354,10 @@ _FIELDS: dict[str, tuple[str, Callable[[Node], Any]]] = {
     "volumes": ("volumes", _volumes),
     "replicas": ("replicas", _replicas),
     "user": ("user", lambda node: node.text("user")),
-    "capabilities": ("capabilities", compose.capabilities),
+    "capabilities": ("capabilities", compose.parse_capabilities),
     "working_dir": ("working_dir", lambda node: node.text("working_dir")),
 }
-KEYS = (*_FIELDS, "build", "dockerfile", "publish", "needs")
+COMPONENT_KEYS = (*_FIELDS, "build", "dockerfile", "publish", "needs")
 BUILD_KEYS = ("context", "dockerfile", "target", "args")
 HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")

@@ -1,71 +1,78 @@
-"""Procfiles: every process type is a component, `release` a job that the others wait for."""
+"""Detection of Procfiles. Each process type is a component, and `release` is a job that the others wait for."""
 
 import posixpath
 import re
 
-from iarnet.analysis.base import Clue, Declared, Files, Structure
-from iarnet.analysis.names import component_name, unique
+from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import Warning
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import ComponentKind
 from iarnet.models.edge import Edge
 
-DEPTH = 3
+_MAX_DEPTH = 3
 _LINE = re.compile(r"([A-Za-z0-9_-]+):\s*(.+)")
-_BESIDE = re.compile(
+_DEVELOPMENT_PROCESS = re.compile(
     r"(?:exec )?(?:elasticsearch|mailcatcher|mailhog|memcached|mongod|mysqld|postgres|redis-server)\b"
     r"|.{0,200}(?::watch|\s--watch)(?![\w-])"
 )
-"""Servers that a program needs come with images of their own, and what it is built from does not change here."""
+"""Development-only processes: backing services run from their own images, and watchers have nothing to watch."""
 
 
-class Procfile:
+class ProcfileReader:
+    """Reads the process types of the repository's Procfiles."""
+
     name = "procfile"
-    whole = False
+    describes_whole_app = False
 
-    def read(self, files: Files) -> Structure | None:
-        structure = Structure()
-        for path in files.named(("Procfile",), depth=DEPTH):
-            _read(structure, files, path)
-        return structure if structure.components or structure.warnings else None
+    def read(self, files: RepoFiles) -> Declaration | None:
+        """Return one component per process type, or None if there is no Procfile."""
+        declaration = Declaration()
+        for path in files.find_by_name(("Procfile",), depth=_MAX_DEPTH):
+            _read_procfile(declaration, files, path)
+        return declaration if declaration.components or declaration.warnings else None
 
 
-def _read(structure: Structure, files: Files, path: str) -> None:
+def _read_procfile(declaration: Declaration, files: RepoFiles, path: str) -> None:
     text = files.text(path)
     if text is None:
-        raise InvalidComponent(f"{path} can't be read as text", where=path, hint="save it as UTF-8")
-    folder = posixpath.dirname(path) or "."
+        raise InvalidComponent(f"{path} is not a text file.", where=path, hint="Save it as UTF-8.")
+    directory = posixpath.dirname(path) or "."
     others: list[str] = []
     release = ""
     for number, line in enumerate(text.splitlines(), start=1):
         found = _LINE.fullmatch(line.strip())
         if not found:
             if line.strip() and not line.lstrip().startswith("#"):
-                structure.warnings.append(_not_understood(path, number, line))
+                declaration.warnings.append(_invalid_line_warning(path, number, line))
             continue
-        if _BESIDE.match(found[2]):
-            message = f"{found[1]} is for whoever works on the program, and is left out"
-            warning = Warning(code="left-out", message=message, file=path, line=number, severity="info")
-            structure.warnings.append(warning)
+        if _DEVELOPMENT_PROCESS.match(found[2]):
+            message = f"{found[1]} is skipped: it is a development-only process."
+            warning = AnalysisWarning(code="left-out", message=message, file=path, line=number, severity="info")
+            declaration.warnings.append(warning)
             continue
-        declared = _process(found[1], found[2], folder, path, number, structure)
-        structure.components.append(declared)
+        declared = _process(found[1], found[2], directory, path, number, declaration)
+        declaration.components.append(declared)
         if found[1] == "release":
             release = declared.name
         else:
             others.append(declared.name)
     if release:
-        structure.edges += [Edge(from_=name, to=release, type="order", condition="completed") for name in others]
-        structure.edge_clues += [Clue(f"{name}->{release}", "completed", path) for name in others]
+        declaration.edges += [Edge(from_=name, to=release, type="order", condition="completed") for name in others]
+        declaration.edge_evidence += [FieldEvidence(f"{name}->{release}", "completed", path) for name in others]
 
 
-def _process(kind: str, command: str, folder: str, path: str, line: int, structure: Structure) -> Declared:
-    taken = [component.name for component in structure.components]
-    own = component_name(kind)
-    prefixed = own if folder == "." else component_name(f"{posixpath.basename(folder)}-{own}")
+def _process(
+    kind: str, command: str, directory: str, path: str, line: int, declaration: Declaration
+) -> DeclaredComponent:
+    taken = [component.name for component in declaration.components]
+    process_name = to_component_name(kind)
+    prefixed = (
+        process_name if directory == "." else to_component_name(f"{posixpath.basename(directory)}-{process_name}")
+    )
     facts = {"kind": _kind(kind), "start_command": command}
-    clues = [Clue("kind", _kind(kind), path, line), Clue("start_command", command, path, line)]
-    return Declared(unique(prefixed, taken), folder, facts, clues)
+    evidence = [FieldEvidence("kind", _kind(kind), path, line), FieldEvidence("start_command", command, path, line)]
+    return DeclaredComponent(make_unique_name(prefixed, taken), directory, facts, evidence)
 
 
 def _kind(process: str) -> ComponentKind:
@@ -74,6 +81,6 @@ def _kind(process: str) -> ComponentKind:
     return "job" if process == "release" else "worker"
 
 
-def _not_understood(path: str, line: int, text: str) -> Warning:
-    message = f"{text.strip()[:80]!r} is not `process: command`"
-    return Warning(code="not-understood", message=message, file=path, line=line)
+def _invalid_line_warning(path: str, line: int, text: str) -> AnalysisWarning:
+    message = f"{text.strip()[:80]!r} does not have the form `process: command`."
+    return AnalysisWarning(code="not-understood", message=message, file=path, line=line)

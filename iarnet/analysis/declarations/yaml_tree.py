@@ -1,7 +1,7 @@
-"""YAML with the line of every value, under limits that a hostile file can't get past.
+"""A YAML parser that keeps the line of every value and enforces limits against hostile files.
 
-Scalars follow the core schema of YAML 1.2 (as compose does), so `22:22` and `yes` stay text. Aliases share their
-node instead of being copied, and what they would expand to is counted.
+Scalars follow the YAML 1.2 core schema, as in Compose, so `22:22` and `yes` remain strings. Aliases share a node
+instead of copying it, and their expanded size is counted.
 """
 
 import re
@@ -13,7 +13,7 @@ from typing import Literal, TypeAlias, TypeVar
 import yaml
 from yaml import events
 
-from iarnet.analysis.base import Files
+from iarnet.analysis.base import RepoFiles
 from iarnet.errors import InvalidComponent
 
 T = TypeVar("T")
@@ -22,19 +22,25 @@ MAX_NODES = 100_000
 
 _INTEGER = re.compile(r"[-+]?[0-9]{1,300}|0o[0-7]{1,300}|0x[0-9a-fA-F]{1,300}")
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
-_CONSTANTS = {"": None, "~": None, "null": None, "Null": None, "NULL": None}
+_NULLS = {"": None, "~": None, "null": None, "Null": None, "NULL": None}
 _BOOLEANS = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}
 
-Content: TypeAlias = "dict[str, Node] | list[Node] | str | int | float | bool | None"
+YamlValue: TypeAlias = "dict[str, YamlNode] | list[YamlNode] | str | int | float | bool | None"
 
 
 @dataclass
-class Node:
-    """A value with its place. `raw` is a scalar's text, `plain` one that is not quoted; `size` counts the nodes
-    with aliases expanded. `unset` marks a scalar that is nothing but a variable without a value, `tag` holds a tag
-    of its format's own (`!reset`)."""
+class YamlNode:
+    """A YAML value with its file and line.
 
-    value: Content
+    Attributes:
+        raw: A scalar's text.
+        plain: The scalar is unquoted.
+        unset: The scalar consists only of a variable that has no value.
+        size: The number of nodes in this subtree, with aliases expanded.
+        tag: A local tag such as `!reset`.
+    """
+
+    value: YamlValue
     path: str
     line: int
     raw: str = ""
@@ -45,79 +51,110 @@ class Node:
 
     @property
     def where(self) -> str:
+        """The location as `path:line`."""
         return f"{self.path}:{self.line}"
 
-    def refuse(self, message: str, hint: str = "") -> InvalidComponent:
+    def error(self, message: str, hint: str = "") -> InvalidComponent:
+        """Create an `InvalidComponent` error at this node's location."""
         return InvalidComponent(message, where=self.where, hint=hint)
 
-    def mapping(self, what: str) -> dict[str, "Node"]:
+    def mapping(self, label: str) -> dict[str, "YamlNode"]:
+        """Return the value as a mapping, empty for null. `label` names the value in errors."""
         if self.value is None:
             return {}
         if isinstance(self.value, dict):
             return self.value
-        raise self.refuse(f"{what} must be a mapping of names to values")
+        raise self.error(f"{label} must be a mapping.")
 
-    def items(self, what: str) -> list["Node"]:
-        """A list; a single scalar counts as a list of one."""
+    def items(self, label: str) -> list["YamlNode"]:
+        """Return the value as a list, empty for null. A scalar counts as a list of one."""
         if self.value is None:
             return []
         if isinstance(self.value, list):
             return self.value
         if isinstance(self.value, dict):
-            raise self.refuse(f"{what} must be a list")
+            raise self.error(f"{label} must be a list.")
         return [self]
 
-    def text(self, what: str) -> str:
+    def text(self, label: str) -> str:
+        """Return a scalar's text. Raises `InvalidComponent` for a list or mapping."""
         if isinstance(self.value, dict | list):
-            raise self.refuse(f"{what} must be a single value")
+            raise self.error(f"{label} must be a single value.")
         return self.raw
 
-    def integer(self, what: str) -> int:
+    def integer(self, label: str) -> int:
+        """Return the value as an integer, even if quoted. Raises `InvalidComponent` otherwise."""
         if isinstance(self.value, int) and not isinstance(self.value, bool):
             return self.value
-        if re.fullmatch(r"-?[0-9]{1,18}", self.text(what)):
+        if re.fullmatch(r"-?[0-9]{1,18}", self.text(label)):
             return int(self.raw)
-        raise self.refuse(f"{what} must be a whole number, not {self.raw[:60]!r}")
+        raise self.error(f"{label} must be an integer, not {self.raw[:60]!r}.")
 
 
-def load(files: Files, path: str) -> Node:
-    """The document in the file. Raises `InvalidComponent` with file and line."""
+def load_yaml(files: RepoFiles, path: str) -> YamlNode:
+    """Parse the single YAML document in a repository file. Raises `InvalidComponent` with file and line."""
     text = files.text(path)
     if text is None:
-        raise InvalidComponent(f"{path} can't be read as text", where=path, hint="save it as UTF-8")
-    return parse(text, path)
+        raise InvalidComponent(f"{path} is not a text file.", where=path, hint="Save it as UTF-8.")
+    return parse_yaml(text, path)
 
 
-def parse(text: str, path: str) -> Node:
-    return _within(text, path, _Builder(path).build)
+def parse_yaml(text: str, path: str) -> YamlNode:
+    """Parse text that holds one YAML document. Raises `InvalidComponent` with `path` and the line."""
+    return _parse_events(text, path, _Builder(path).build)
 
 
-def documents(text: str, path: str) -> list[Node]:
-    """Each of those in a file that may hold several."""
-    return _within(text, path, lambda stream: [_Builder(path).build(one) for one in _each(stream)])
+def parse_yaml_documents(text: str, path: str) -> list[YamlNode]:
+    """Parse text that may hold several YAML documents."""
+    return _parse_events(
+        text, path, lambda stream: [_Builder(path).build(document) for document in _split_documents(stream)]
+    )
 
 
-def _each(stream: Iterator[events.Event]) -> Iterator[Iterator[events.Event]]:
+def get_node(node: YamlNode | None, *keys: str) -> YamlNode | None:
+    """Follow `keys` through nested mappings. Return None if a key is missing or a value is not a mapping."""
+    for key in keys:
+        node = node.value.get(key) if node and isinstance(node.value, dict) else None
+    return node
+
+
+def list_items(node: YamlNode | None) -> list[YamlNode]:
+    """Return the items of a YAML list, or an empty list for any other node."""
+    return node.value if node and isinstance(node.value, list) else []
+
+
+def scalar_text(node: YamlNode | None) -> str:
+    """Return the text of a YAML scalar, or an empty string for any other node."""
+    return "" if node is None or isinstance(node.value, dict | list) else node.raw
+
+
+def scalar_mapping(node: YamlNode | None) -> dict[str, str]:
+    """Return the entries of a YAML mapping that have scalar values, as text."""
+    entries = node.value if node and isinstance(node.value, dict) else {}
+    return {key: value.raw for key, value in entries.items() if not isinstance(value.value, dict | list)}
+
+
+def _split_documents(stream: Iterator[events.Event]) -> Iterator[Iterator[events.Event]]:
     for event in stream:
         if isinstance(event, events.DocumentStartEvent):
             yield takewhile(lambda event: not isinstance(event, events.DocumentEndEvent), stream)
 
 
-def _within(text: str, path: str, read: Callable[[Iterator[events.Event]], T]) -> T:
+def _parse_events(text: str, path: str, read: Callable[[Iterator[events.Event]], T]) -> T:
     try:
         return read(yaml.parse(text, Loader=yaml.CSafeLoader))
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
         line = (mark.line + 1) if mark else 1
-        raise InvalidComponent(f"not valid YAML: {error.problem or error.context}", where=f"{path}:{line}") from error
+        raise InvalidComponent(f"Invalid YAML: {error.problem or error.context}.", where=f"{path}:{line}") from error
     except (yaml.YAMLError, ValueError) as error:
         line = text.count("\n", 0, getattr(error, "position", 0) or 0) + 1
-        raise InvalidComponent(f"not valid YAML: {error}", where=f"{path}:{line}") from error
+        raise InvalidComponent(f"Invalid YAML: {error}", where=f"{path}:{line}") from error
 
 
-def resolve(text: str) -> Content:
-    """The value of a plain scalar."""
-    if text in _CONSTANTS:
+def resolve_plain_scalar(text: str) -> YamlValue:
+    """Convert a plain scalar to null, a boolean, a number or a string."""
+    if text in _NULLS:
         return None
     if text in _BOOLEANS:
         return _BOOLEANS[text]
@@ -127,27 +164,29 @@ def resolve(text: str) -> Content:
 
 
 class _Builder:
-    """Builds nodes from events without recursion. `_open` holds the collections that are not complete yet."""
+    """Builds nodes from parser events without recursion. `_open` is the stack of unfinished collections."""
 
     def __init__(self, path: str) -> None:
         self._path = path
-        self._anchors: dict[str, Node] = {}
-        self._open: list[tuple[Node, list[Node], str | None]] = []
+        self._anchors: dict[str, YamlNode] = {}
+        self._open: list[tuple[YamlNode, list[YamlNode], str | None]] = []
 
-    def build(self, stream: Iterator[events.Event]) -> Node:
-        root: Node | None = None
+    def build(self, stream: Iterator[events.Event]) -> YamlNode:
+        root: YamlNode | None = None
         documents = 0
         for event in stream:
             documents += isinstance(event, events.DocumentStartEvent)
             if documents > 1:
-                raise InvalidComponent("more than one YAML document", where=f"{self._path}:{_line(event)}")
-            done = self._take(event)
-            if done is not None:
-                root = self._place(done) or root
-        return root or Node(None, self._path, 1)
+                raise InvalidComponent(
+                    "The file contains more than one YAML document.", where=f"{self._path}:{_line(event)}"
+                )
+            completed = self._handle(event)
+            if completed is not None:
+                root = self._attach(completed) or root
+        return root or YamlNode(None, self._path, 1)
 
-    def _take(self, event: events.Event) -> Node | None:
-        """The node that this event completes."""
+    def _handle(self, event: events.Event) -> YamlNode | None:
+        """Process an event and return the node that it completes, if any."""
         if isinstance(event, events.MappingStartEvent | events.SequenceStartEvent):
             self._start(event)
             return None
@@ -157,57 +196,57 @@ class _Builder:
             return self._alias(event)
         if isinstance(event, events.ScalarEvent):
             plain = bool(event.implicit[0]) and not event.style
-            value = resolve(event.value) if plain else event.value
-            node = Node(value, self._path, _line(event), raw=event.value, plain=plain, tag=_tag(event))
+            value = resolve_plain_scalar(event.value) if plain else event.value
+            node = YamlNode(value, self._path, _line(event), raw=event.value, plain=plain, tag=_tag(event))
             if event.anchor:
                 self._anchors[event.anchor] = node
             return node
         return None
 
     def _start(self, event: events.MappingStartEvent | events.SequenceStartEvent) -> None:
-        empty: Content = {} if isinstance(event, events.MappingStartEvent) else []
-        node = Node(empty, self._path, _line(event), tag=_tag(event))
+        empty: YamlValue = {} if isinstance(event, events.MappingStartEvent) else []
+        node = YamlNode(empty, self._path, _line(event), tag=_tag(event))
         if len(self._open) >= MAX_DEPTH:
-            raise node.refuse(f"nested deeper than {MAX_DEPTH} levels")
+            raise node.error(f"The YAML is nested deeper than {MAX_DEPTH} levels.")
         self._open.append((node, [], event.anchor))
 
-    def _end(self) -> Node:
+    def _end(self) -> YamlNode:
         node, children, anchor = self._open.pop()
         node.size += sum(child.size for child in children)
         if node.size > MAX_NODES:
-            raise node.refuse(f"its aliases expand to more than {MAX_NODES} values")
+            raise node.error(f"The YAML aliases expand to more than {MAX_NODES} values.")
         node.value = _mapping(children) if isinstance(node.value, dict) else children
         if anchor:
             self._anchors[anchor] = node
         return node
 
-    def _alias(self, event: events.AliasEvent) -> Node:
+    def _alias(self, event: events.AliasEvent) -> YamlNode:
         node = self._anchors.get(event.anchor or "")
         if node is None:
             raise InvalidComponent(
-                f"*{event.anchor} names no complete value above it", where=f"{self._path}:{_line(event)}"
+                f"*{event.anchor} refers to an undefined or recursive anchor.", where=f"{self._path}:{_line(event)}"
             )
         return node
 
-    def _place(self, node: Node) -> Node | None:
+    def _attach(self, node: YamlNode) -> YamlNode | None:
         if not self._open:
             return node
         self._open[-1][1].append(node)
         return None
 
 
-def _mapping(children: list[Node]) -> dict[str, Node]:
-    """Keys and values in turn, with `<<` merged in beneath."""
-    found: dict[str, Node] = {}
-    merged: dict[str, Node] = {}
+def _mapping(children: list[YamlNode]) -> dict[str, YamlNode]:
+    """Build a mapping from alternating keys and values. Explicit keys override those merged with `<<`."""
+    found: dict[str, YamlNode] = {}
+    merged: dict[str, YamlNode] = {}
     for key, value in zip(children[::2], children[1::2], strict=True):
         if key.raw == "<<":
             for source in reversed(value.items("<<") if isinstance(value.value, list) else [value]):
                 merged.update(source.mapping("<<"))
         elif isinstance(key.value, dict | list):
-            raise key.refuse("a key must be a single value")
+            raise key.error("A mapping key must be a single value.")
         elif key.raw in found:
-            raise key.refuse(f"{key.raw!r} is given twice")
+            raise key.error(f"Duplicate key {key.raw!r}.")
         else:
             found[key.raw] = value
     return merged | found

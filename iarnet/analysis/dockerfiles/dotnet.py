@@ -1,14 +1,18 @@
-"""The Dockerfile of a .NET program."""
+"""Dockerfile generation for .NET applications."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
+from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 
 
 @dataclass(frozen=True)
 class DotnetBuild:
-    """`project`: the path of the project file in the repository; `context` the folder that is built from."""
+    """Inputs of a .NET Dockerfile.
+
+    `project` is the project file and `context` the build context, both relative to the repository. `web` selects the
+    ASP.NET Core runtime image.
+    """
 
     version: str
     start: str
@@ -20,17 +24,18 @@ class DotnetBuild:
     env: Mapping[str, str] | None = None
 
 
-def dotnet_recipe(build: DotnetBuild) -> str:
+def generate_dotnet_dockerfile(build: DotnetBuild) -> str:
+    """Generate a Dockerfile that publishes the project with the SDK and runs it on the runtime image."""
     project = build.project if build.context == "." else build.project.removeprefix(f"{build.context}/")
     registry = "mcr.microsoft.com/dotnet"
-    return stages_recipe(
-        Stages(
+    return generate_two_stage_dockerfile(
+        TwoStageBuild(
             f"{registry}/sdk:{build.version}",
             f"{registry}/{'aspnet' if build.web else 'runtime'}:{build.version}",
             build.start,
             steps=(("dotnet", "publish", project, "--configuration", "Release", "--output", "/out"),),
-            keeps="/root/.nuget/packages",
-            results=(("/out", "/app"),),
+            cache_dir="/root/.nuget/packages",
+            artifacts=(("/out", "/app"),),
             env={"DOTNET_EnableDiagnostics": "0", **(build.env or {})},
             port=build.port,
         )

@@ -1,13 +1,15 @@
-"""The Dockerfile of an Elixir release (https://hexdocs.pm/mix/Mix.Tasks.Release.html)."""
+"""Dockerfile generation for Elixir releases (https://hexdocs.pm/mix/Mix.Tasks.Release.html)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
+from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 
 
 @dataclass(frozen=True)
 class ElixirBuild:
+    """Inputs of an Elixir Dockerfile. `assets` runs `mix assets.deploy`; `locked` means `mix.lock` exists."""
+
     version: str
     start: str
     app: str
@@ -17,11 +19,15 @@ class ElixirBuild:
     env: Mapping[str, str] | None = None
 
 
-def elixir_recipe(build: ElixirBuild) -> str:
-    """The release brings its own runtime; the stage it runs in is the build's, as that is linked to its libraries."""
+def generate_elixir_dockerfile(build: ElixirBuild) -> str:
+    """Generate a Dockerfile that builds and runs a Mix release.
+
+    Both stages use the same image, because the runtime bundled in the release is linked against that image's
+    libraries.
+    """
     image = f"elixir:{build.version}-slim"
-    return stages_recipe(
-        Stages(
+    return generate_two_stage_dockerfile(
+        TwoStageBuild(
             image,
             image,
             build.start,
@@ -38,7 +44,7 @@ def elixir_recipe(build: ElixirBuild) -> str:
                 *((("mix", "assets.deploy"),) if build.assets else ()),
                 ("mix", "release", build.app, "--path", "/out"),
             ),
-            results=(("/out", "/app"),),
+            artifacts=(("/out", "/app"),),
             env={"LANG": "C.UTF-8", "HOME": "/app", **(build.env or {})},
             port=build.port,
         )

@@ -1,90 +1,99 @@
-"""The Dockerfile of a Go program: one static binary on an image that holds little more than a shell."""
+"""Dockerfile generation for Go applications: a static binary on a BusyBox image."""
 
 import json
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles import dockerfile
-from iarnet.analysis.dockerfiles.node import NodeBuild, pages_stage
+from iarnet.analysis.dockerfiles import instructions
+from iarnet.analysis.dockerfiles.node import NodeBuild, frontend_build_stage
 
 
 @dataclass(frozen=True)
 class GoBuild:
-    """`folder` is the module below the context, `package` the main package below the module. The binary is put at
-    `/app/{binary}`, where `start` finds it; `made`: there is no
-    go.mod. `assets` are folders that it may read beside it. `pages`: how a front end is built, and where below the
-    context the program takes it from. `data`: folders of the image that it writes to."""
+    """Inputs of a Go Dockerfile.
+
+    Attributes:
+        package: The main package, relative to the module.
+        binary: The binary's name. It is installed as `/app/{binary}`, where `start` expects it.
+        directory: The module directory, relative to the build context.
+        needs_mod_init: The project has no `go.mod`.
+        replaces: The module has `replace` directives that point to local directories.
+        assets: Directories that the program may read at run time.
+        frontend: The build of an embedded front end, and the path in the context where the program expects its
+            output.
+        data_dirs: Directories in the image that the program writes to.
+    """
 
     version: str
     package: str
     binary: str
     start: str
-    folder: str = "."
+    directory: str = "."
     locked: bool = True
-    made: bool = False
+    needs_mod_init: bool = False
     vendored: bool = False
     cgo: bool = False
     replaces: bool = False
     assets: tuple[str, ...] = ()
     port: int | None = None
     env: tuple[tuple[str, str], ...] = ()
-    pages: tuple[NodeBuild, str] | None = None
-    data: tuple[str, ...] = ()
+    frontend: tuple[NodeBuild, str] | None = None
+    data_dirs: tuple[str, ...] = ()
 
 
-PROGRAM = "/out/program"
+GO_BINARY_PATH = "/out/program"
 
 
-def go_recipe(build: GoBuild) -> str:
-    """Runs as user 10001 in `/app`, which it owns."""
-    return dockerfile.joined(
-        *compiling(build, "build"),
+def generate_go_dockerfile(build: GoBuild) -> str:
+    """Generate a Dockerfile for a Go program, which runs as user 10001 and owns `/app`."""
+    return instructions.join_lines(
+        *go_build_stages(build, "build"),
         "",
         "FROM busybox:stable",
         "COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt",
         "ENV SSL_CERT_FILE=/etc/ssl/certs/ca-certificates.crt HOME=/app PATH=/app:$PATH",
-        dockerfile.env(dict(build.env)),
+        instructions.env_instruction(dict(build.env)),
         "RUN mkdir -p /app && chown 10001:10001 /app",
         "WORKDIR /app",
-        *(_asset(build, name) for name in build.assets),
-        dockerfile.writable(build.data),
-        f"COPY --from=build {json.dumps([PROGRAM, f'/app/{build.binary}'])}",
+        *(_copy_asset(build, name) for name in build.assets),
+        instructions.create_writable_dirs(build.data_dirs),
+        f"COPY --from=build {json.dumps([GO_BINARY_PATH, f'/app/{build.binary}'])}",
         "USER 10001",
-        dockerfile.expose(build.port),
-        dockerfile.cmd(build.start),
+        instructions.expose_instruction(build.port),
+        instructions.cmd_instruction(build.start),
     )
 
 
-def compiling(build: GoBuild, name: str) -> list[str | None]:
-    """Stages of which the last, called `name`, has the binary at `PROGRAM`."""
-    stage, made = pages_stage(build.pages[0]) if build.pages else ([], "")
+def go_build_stages(build: GoBuild, name: str) -> list[str | None]:
+    """Return the build stages. The last one is called `name` and leaves the binary at `GO_BINARY_PATH`."""
+    stage, frontend_output = frontend_build_stage(build.frontend[0]) if build.frontend else ([], "")
     return [
         *stage,
         "" if stage else None,
         f"FROM golang:{build.version} AS {name}",
-        # An image that has been there for long fetches the compiler that the module asks for.
+        # GOTOOLCHAIN=auto lets an outdated cached image download the toolchain that the module requires.
         f"ENV CGO_ENABLED={int(build.cgo)} GOTOOLCHAIN=auto",
-        dockerfile.apt(("gcc", "libc6-dev")) if build.cgo else None,
-        "WORKDIR /src" if build.folder == "." else f"WORKDIR /src/{build.folder}",
-        *_download(build),
-        "COPY . /src" if build.folder != "." or build.replaces else "COPY . .",
-        f"COPY --from=pages {json.dumps([made, f'/src/{build.pages[1]}'])}" if build.pages else None,
-        dockerfile.run("go", "mod", "tidy") if build.made else None,
-        dockerfile.run(*_compile(build), keeps="/root/.cache/go-build"),
+        instructions.apt_install(("gcc", "libc6-dev")) if build.cgo else None,
+        "WORKDIR /src" if build.directory == "." else f"WORKDIR /src/{build.directory}",
+        *_download_steps(build),
+        "COPY . /src" if build.directory != "." or build.replaces else "COPY . .",
+        f"COPY --from=pages {json.dumps([frontend_output, f'/src/{build.frontend[1]}'])}" if build.frontend else None,
+        instructions.run_instruction("go", "mod", "tidy") if build.needs_mod_init else None,
+        instructions.run_instruction(*_build_command(build), cache_dir="/root/.cache/go-build"),
     ]
 
 
-def _download(build: GoBuild) -> list[str]:
-    """Modules that lie beside this one are needed before anything can be downloaded."""
+def _download_steps(build: GoBuild) -> list[str]:
+    """Return the steps that download modules early. Local replacements need the full source first."""
     if build.vendored or build.replaces:
         return []
-    if build.made:
-        return [dockerfile.run("go", "mod", "init", "app")]
-    folder = "" if build.folder == "." else f"{build.folder}/"
-    files = [f"{folder}go.mod", *([f"{folder}go.sum"] if build.locked else [])]
-    return [f"COPY {json.dumps([*files, './'])}", dockerfile.run("go", "mod", "download")]
+    if build.needs_mod_init:
+        return [instructions.run_instruction("go", "mod", "init", "app")]
+    directory = "" if build.directory == "." else f"{build.directory}/"
+    files = [f"{directory}go.mod", *([f"{directory}go.sum"] if build.locked else [])]
+    return [f"COPY {json.dumps([*files, './'])}", instructions.run_instruction("go", "mod", "download")]
 
 
-def _compile(build: GoBuild) -> list[str]:
+def _build_command(build: GoBuild) -> list[str]:
     tags = "timetzdata,osusergo,netgo" if build.cgo else "timetzdata"
     flags = '-s -w -linkmode external -extldflags "-static"' if build.cgo else "-s -w"
     modules = [] if build.locked or build.vendored else ["-mod=mod"]
@@ -98,11 +107,11 @@ def _compile(build: GoBuild) -> list[str]:
         "-ldflags",
         flags,
         "-o",
-        PROGRAM,
+        GO_BINARY_PATH,
         build.package,
     ]
 
 
-def _asset(build: GoBuild, name: str) -> str:
-    source = name if build.folder == "." else f"{build.folder}/{name}"
+def _copy_asset(build: GoBuild, name: str) -> str:
+    source = name if build.directory == "." else f"{build.directory}/{name}"
     return f"COPY --chown=10001:10001 {json.dumps([source, name])}"

@@ -1,13 +1,19 @@
-"""The Dockerfile of a Java program: built with Maven or Gradle, run on the runtime alone."""
+"""Dockerfile generation for Java applications: built with Maven or Gradle, run on a JRE."""
 
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles import dockerfile
+from iarnet.analysis.dockerfiles import instructions
 
 
 @dataclass(frozen=True)
 class WarServer:
-    """`home` is where it may write, `target` where it takes the archive from. `option` moves it to another port."""
+    """An application server that runs WAR files.
+
+    Attributes:
+        home: The directory that the server must be able to write to.
+        target: The path that the server deploys the WAR file from.
+        option: A suffix for `start` that sets the port, with a `{port}` placeholder.
+    """
 
     name: str
     image: str
@@ -30,42 +36,51 @@ LIBERTY = WarServer("open-liberty", "icr.io/appcafe/open-liberty:full-java17-ope
 
 @dataclass(frozen=True)
 class JavaBuild:
-    """`folder` is the module below the context. `layout`: `jar` starts by itself, `quarkus` is a folder, `classes` a
-    jar with its libraries in `lib`, `war` what a server runs. All of it lies in `/app` when `start` runs.
-    `data`: other folders that it writes to."""
+    """Inputs of a Java Dockerfile.
+
+    Attributes:
+        directory: The module directory, relative to the build context.
+        layout: The form of the build output in `/app`: `jar` (executable JAR), `quarkus` (a directory), `classes` (a
+            JAR with its libraries in `lib`) or `war`.
+        wrapper: Build with the project's Gradle wrapper.
+        data_dirs: Other directories that the program writes to.
+    """
 
     version: int
     tool: str
     start: str
-    folder: str = "."
+    directory: str = "."
     layout: str = "jar"
     wrapper: bool = False
     port: int | None = None
-    data: tuple[str, ...] = ()
+    data_dirs: tuple[str, ...] = ()
 
 
-def java_recipe(build: JavaBuild) -> str:
-    """Runs as user 10001 in `/app`; the heap may take three quarters of the container's memory."""
-    stage = _maven(build) if build.tool == "maven" else _gradle(build)
-    return dockerfile.joined(
+def generate_java_dockerfile(build: JavaBuild) -> str:
+    """Generate a Dockerfile that runs as user 10001 in `/app`, with up to 75% of the memory as heap."""
+    stage = _maven_stage(build) if build.tool == "maven" else _gradle_stage(build)
+    return instructions.join_lines(
         *stage,
         "",
         f"FROM eclipse-temurin:{build.version}-jre",
         "ENV JAVA_TOOL_OPTIONS=-XX:MaxRAMPercentage=75 HOME=/app",
         "RUN mkdir -p /app && chown 10001:10001 /app",
-        dockerfile.writable(build.data),
+        instructions.create_writable_dirs(build.data_dirs),
         "WORKDIR /app",
         "COPY --from=build --chown=10001:10001 /out /app",
         "USER 10001",
-        dockerfile.expose(build.port),
-        dockerfile.cmd(build.start),
+        instructions.expose_instruction(build.port),
+        instructions.cmd_instruction(build.start),
     )
 
 
-def war_recipe(build: JavaBuild, server: WarServer, configuration: str | None = None) -> str:
-    """The archive in the server's own image, which it runs as user 10001. `configuration`: a file for Liberty."""
-    stage = _maven(build) if build.tool == "maven" else _gradle(build)
-    return dockerfile.joined(
+def generate_war_dockerfile(build: JavaBuild, server: WarServer, configuration: str | None = None) -> str:
+    """Generate a Dockerfile that deploys a WAR file on the server's image, running as user 10001.
+
+    `configuration` is the path of a `server.xml` for Open Liberty.
+    """
+    stage = _maven_stage(build) if build.tool == "maven" else _gradle_stage(build)
+    return instructions.join_lines(
         *stage,
         "",
         f"FROM {server.image}",
@@ -74,13 +89,13 @@ def war_recipe(build: JavaBuild, server: WarServer, configuration: str | None = 
         f"COPY --from=build --chown=10001:0 /out/app.war {server.target}",
         f"RUN chown -R 10001:0 {server.home}",
         "USER 10001",
-        dockerfile.expose(build.port),
-        dockerfile.cmd(build.start),
+        instructions.expose_instruction(build.port),
+        instructions.cmd_instruction(build.start),
     )
 
 
-def _maven(build: JavaBuild) -> list[str]:
-    module = [] if build.folder == "." else ["-pl", build.folder, "-am"]
+def _maven_stage(build: JavaBuild) -> list[str]:
+    module = [] if build.directory == "." else ["-pl", build.directory, "-am"]
     goals = ["package"]
     if build.layout == "classes":
         goals += ["dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=target/lib"]
@@ -89,44 +104,47 @@ def _maven(build: JavaBuild) -> list[str]:
         f"FROM maven:3-eclipse-temurin-{build.version} AS build",
         "WORKDIR /src",
         "COPY . .",
-        dockerfile.run(*quiet, *module, *goals, "-DskipTests", keeps="/root/.m2"),
-        _collect(build, "target", "quarkus-app"),
+        instructions.run_instruction(*quiet, *module, *goals, "-DskipTests", cache_dir="/root/.m2"),
+        _collect_artifacts(build, "target", "quarkus-app"),
     ]
 
 
-def _gradle(build: JavaBuild) -> list[str]:
-    project = "" if build.folder == "." else ":" + build.folder.replace("/", ":") + ":"
+def _gradle_stage(build: JavaBuild) -> list[str]:
+    project = "" if build.directory == "." else ":" + build.directory.replace("/", ":") + ":"
     program = ["sh", "./gradlew"] if build.wrapper else ["gradle"]
-    own = 9 if build.version > 24 else 8  # the first that runs on Java 25, and the last that runs on Java 8
-    image = f"eclipse-temurin:{build.version}-jdk" if build.wrapper else f"gradle:{own}-jdk{build.version}"
+    gradle_major = 9 if build.version > 24 else 8  # Java 25 needs Gradle 9; Java 8 needs Gradle 8 or older.
+    image = f"eclipse-temurin:{build.version}-jdk" if build.wrapper else f"gradle:{gradle_major}-jdk{build.version}"
     task = "installDist" if build.layout == "classes" else "assemble"
     home = "/root" if build.wrapper else "/home/gradle"
     return [
         f"FROM {image} AS build",
         "WORKDIR /src",
         "COPY . .",
-        dockerfile.run(*program, "--no-daemon", f"{project}{task}", keeps=f"{home}/.gradle"),
-        _collect(build, "build/libs", "../quarkus-app"),
+        instructions.run_instruction(*program, "--no-daemon", f"{project}{task}", cache_dir=f"{home}/.gradle"),
+        _collect_artifacts(build, "build/libs", "../quarkus-app"),
     ]
 
 
-def _collect(build: JavaBuild, folder: str, quarkus: str) -> str:
-    """Everything that runs, in `/out`. Of several jars the largest: others hold sources, or lack the libraries."""
-    at = folder if build.folder == "." else f"{build.folder}/{folder}"
+def _collect_artifacts(build: JavaBuild, directory: str, quarkus: str) -> str:
+    """Return the step that copies the runnable artifacts to `/out`.
+
+    Of several JARs the largest is used, because the others contain sources or lack the dependencies.
+    """
+    output_dir = directory if build.directory == "." else f"{build.directory}/{directory}"
     if build.layout == "quarkus":
-        return f"RUN mkdir /out && cp -r {at}/{quarkus}/. /out"
+        return f"RUN mkdir /out && cp -r {output_dir}/{quarkus}/. /out"
     if build.layout == "classes" and build.tool == "gradle":
-        libraries = at.removesuffix("libs") + "install/*/lib"
-        return f"RUN mkdir -p /out/lib && cp {libraries}/*.jar /out/lib && cp {at}/*.jar /out/app.jar"
+        libraries = output_dir.removesuffix("libs") + "install/*/lib"
+        return f"RUN mkdir -p /out/lib && cp {libraries}/*.jar /out/lib && cp {output_dir}/*.jar /out/app.jar"
     if build.layout == "war":
-        return f"RUN mkdir /out && {_largest(f'{at}/*.war', '/out/app.war')}"
-    jar = _largest(f"{at}/*.jar", "/out/app.jar")
+        return f"RUN mkdir /out && {_copy_largest(f'{output_dir}/*.war', '/out/app.war')}"
+    jar = _copy_largest(f"{output_dir}/*.jar", "/out/app.jar")
     if build.layout == "classes":
-        return f"RUN mkdir -p /out {at}/lib && {jar} && cp -r {at}/lib /out/lib"
+        return f"RUN mkdir -p /out {output_dir}/lib && {jar} && cp -r {output_dir}/lib /out/lib"
     return f"RUN mkdir /out && {jar}"
 
 
-def _largest(pattern: str, to: str) -> str:
-    """Without a pipe, in which a failure would be lost."""
-    larger = f'[ ! -e {to} ] || [ "$(stat -c %s "$file")" -gt "$(stat -c %s {to})" ]'
-    return f'for file in {pattern}; do if {larger}; then cp "$file" {to} || exit 1; fi; done'
+def _copy_largest(pattern: str, target: str) -> str:
+    """Return a shell loop that copies the largest match. A pipeline would hide failures."""
+    larger = f'[ ! -e {target} ] || [ "$(stat -c %s "$file")" -gt "$(stat -c %s {target})" ]'
+    return f'for file in {pattern}; do if {larger}; then cp "$file" {target} || exit 1; fi; done'

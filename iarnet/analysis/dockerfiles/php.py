@@ -1,11 +1,11 @@
-"""The Dockerfile of PHP pages: Apache with PHP, as the official image has it, on a port that needs no root."""
+"""Dockerfile generation for PHP applications: the official Apache image on an unprivileged port."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles import dockerfile
+from iarnet.analysis.dockerfiles import instructions
 
-START = "apache2-foreground"
+APACHE_COMMAND = "apache2-foreground"
 _BUNDLED = frozenset(
     [
         "core",
@@ -44,9 +44,9 @@ _BUNDLED = frozenset(
         "zlib",
     ]
 )
-_PICTURES = "libfreetype6-dev libjpeg62-turbo-dev libpng-dev libwebp-dev"
+_IMAGE_LIBRARIES = "libfreetype6-dev libjpeg62-turbo-dev libpng-dev libwebp-dev"
 _LIBRARIES = {
-    "pdo_pgsql": "libpq-dev", "pgsql": "libpq-dev", "zip": "libzip-dev", "gd": _PICTURES, "intl": "libicu-dev",
+    "pdo_pgsql": "libpq-dev", "pgsql": "libpq-dev", "zip": "libzip-dev", "gd": _IMAGE_LIBRARIES, "intl": "libicu-dev",
     "xsl": "libxslt1-dev", "gmp": "libgmp-dev", "bz2": "libbz2-dev", "soap": "libxml2-dev", "ldap": "libldap2-dev",
     "imap": "libc-client-dev", "tidy": "libtidy-dev",
 }  # fmt: skip
@@ -55,88 +55,100 @@ _PECL = frozenset({"redis", "mongodb", "amqp", "imagick", "xdebug", "memcached",
 
 @dataclass(frozen=True)
 class PhpBuild:
-    """`documents`: the folder that is served; `front`: the one in it that visitors are led to. `assets`: the script
-    of a manifest that makes what the pages load. `tables`: the command that makes those of a new database."""
+    """Inputs of a PHP Dockerfile.
+
+    Attributes:
+        document_root: The directory that Apache serves.
+        uses_composer: Install dependencies with Composer.
+        assets: The npm script that builds the front-end assets.
+        migration_command: Runs before Apache starts.
+        redirect_dir: The subdirectory of the document root that `/` redirects to.
+    """
 
     version: str
     start: str
-    documents: str = "."
+    document_root: str = "."
     extensions: frozenset[str] = frozenset()
-    composed: bool = False
+    uses_composer: bool = False
     assets: str = ""
     laravel: bool = False
-    tables: str = ""
-    front: str = ""
+    migration_command: str = ""
+    redirect_dir: str = ""
     port: int | None = None
     env: Mapping[str, str] | None = None
 
 
-def php_recipe(build: PhpBuild) -> str:
-    """Runs as the image's user 33 (www-data), who owns the files."""
-    return dockerfile.joined(*(_assets(build.assets) if build.assets else ()), *_stage(build))
+def generate_php_dockerfile(build: PhpBuild) -> str:
+    """Generate a Dockerfile that runs as the image's user 33 (www-data), which owns the files."""
+    return instructions.join_lines(*(_assets_stage(build.assets) if build.assets else ()), *_run_stage(build))
 
 
-def _assets(script: str) -> list[str]:
+def _assets_stage(script: str) -> list[str]:
     return [
         "FROM node:22-slim AS assets",
         "WORKDIR /src",
         "COPY package*.json ./",
-        dockerfile.run("npm", "install", "--no-audit", "--no-fund"),
+        instructions.run_instruction("npm", "install", "--no-audit", "--no-fund"),
         "COPY . .",
-        dockerfile.run("npm", "run", script),
+        instructions.run_instruction("npm", "run", script),
         "",
     ]
 
 
-def _stage(build: PhpBuild) -> list[str | None]:
-    serves = build.start == START
-    root = "/app" if build.documents == "." else f"/app/{build.documents}"
-    owned = "bootstrap/cache storage" if build.laravel else "."
+def _run_stage(build: PhpBuild) -> list[str | None]:
+    uses_apache = build.start == APACHE_COMMAND
+    root = "/app" if build.document_root == "." else f"/app/{build.document_root}"
+    writable_dirs = "bootstrap/cache storage" if build.laravel else "."
     return [
-        f"FROM php:{build.version}-{'apache' if serves else 'cli'}",
-        *_extensions(build.extensions - _since(build.version)),
-        "COPY --from=composer:2 /usr/bin/composer /usr/bin/composer" if build.composed else None,
-        _apache(root, build.port or 8080, build.front) if serves else None,
-        dockerfile.env(dict(build.env or {})),
+        f"FROM php:{build.version}-{'apache' if uses_apache else 'cli'}",
+        *_extension_steps(build.extensions - _built_in_extensions(build.version)),
+        "COPY --from=composer:2 /usr/bin/composer /usr/bin/composer" if build.uses_composer else None,
+        _configure_apache(root, build.port or 8080, build.redirect_dir) if uses_apache else None,
+        instructions.env_instruction(dict(build.env or {})),
         "WORKDIR /app",
         "COPY --chown=33:33 . .",
         "COPY --from=assets --chown=33:33 /src/public ./public" if build.assets else None,
-        "ENV COMPOSER_ALLOW_SUPERUSER=1" if build.composed else None,
-        dockerfile.run("composer", "install", "--no-dev", "--no-interaction", "--optimize-autoloader", "--no-scripts")
-        if build.composed
+        "ENV COMPOSER_ALLOW_SUPERUSER=1" if build.uses_composer else None,
+        instructions.run_instruction(
+            "composer", "install", "--no-dev", "--no-interaction", "--optimize-autoloader", "--no-scripts"
+        )
+        if build.uses_composer
         else None,
-        f"RUN chown -R 33:33 {owned} && chown 33:33 /app" if build.composed else None,
+        f"RUN chown -R 33:33 {writable_dirs} && chown 33:33 /app" if build.uses_composer else None,
         "USER 33",
-        dockerfile.expose(build.port),
-        dockerfile.cmd(f"{build.tables}; {build.start}" if serves and build.tables else build.start),
+        instructions.expose_instruction(build.port),
+        instructions.cmd_instruction(
+            f"{build.migration_command}; {build.start}" if uses_apache and build.migration_command else build.start
+        ),
     ]
 
 
-def _since(version: str) -> frozenset[str]:
-    """What later versions bring themselves, and can't be installed any more."""
+def _built_in_extensions(version: str) -> frozenset[str]:
+    """Return the extensions that are built into this PHP version and can no longer be installed."""
     return frozenset({"opcache"}) if version == "8.5" else frozenset()
 
 
-def _extensions(wanted: frozenset[str]) -> list[str | None]:
-    compiled = sorted(wanted - _BUNDLED - _PECL)
+def _extension_steps(extensions: frozenset[str]) -> list[str | None]:
+    compiled = sorted(extensions - _BUNDLED - _PECL)
     libraries = tuple(sorted({_LIBRARIES[name] for name in compiled if name in _LIBRARIES}))
-    pecl = sorted(wanted & _PECL)
+    pecl = sorted(extensions & _PECL)
     return [
-        dockerfile.apt((*libraries, "git", "unzip")),
-        # Without these, it reads no photos.
+        instructions.apt_install((*libraries, "git", "unzip")),
+        # Without these options, GD cannot read JPEG or WebP images.
         "RUN docker-php-ext-configure gd --with-freetype --with-jpeg --with-webp" if "gd" in compiled else None,
-        dockerfile.run("docker-php-ext-install", *compiled) if compiled else None,
+        instructions.run_instruction("docker-php-ext-install", *compiled) if compiled else None,
         f"RUN pecl install {' '.join(pecl)} && docker-php-ext-enable {' '.join(pecl)}" if pecl else None,
     ]
 
 
-def _apache(root: str, port: int, front: str) -> str:
+def _configure_apache(root: str, port: int, redirect_dir: str) -> str:
     edits = f"s!/var/www/html!{root}!g; s!:80>!:{port}>!g"
-    led = f" && echo 'RedirectMatch ^/$ /{front}/' >> /etc/apache2/apache2.conf" if front else ""
+    redirect = f" && echo 'RedirectMatch ^/$ /{redirect_dir}/' >> /etc/apache2/apache2.conf" if redirect_dir else ""
     return (
         f"RUN sed -ri '{edits}' /etc/apache2/sites-available/*.conf /etc/apache2/apache2.conf "
         f"&& sed -ri 's!/var/www/!{root}!g' /etc/apache2/apache2.conf /etc/apache2/conf-available/*.conf "
         f"&& echo 'Listen {port}' > /etc/apache2/ports.conf "
-        # As the gateway says it; addresses that the pages make begin so, too.
-        f"&& echo 'SetEnvIf X-Forwarded-Proto ^https$ HTTPS=on' >> /etc/apache2/apache2.conf && a2enmod rewrite{led}"
+        # Trust the gateway's X-Forwarded-Proto, so that generated URLs use the right scheme.
+        "&& echo 'SetEnvIf X-Forwarded-Proto ^https$ HTTPS=on' >> /etc/apache2/apache2.conf "
+        f"&& a2enmod rewrite{redirect}"
     )

@@ -1,110 +1,140 @@
-"""The Dockerfile of a Python program: a virtual environment made in one stage and used in the next."""
+"""Dockerfile generation for Python applications: a virtual environment built in one stage and run in the next."""
 
 import json
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles import dockerfile
-from iarnet.analysis.dockerfiles.python_libraries import libraries
+from iarnet.analysis.dockerfiles import instructions
+from iarnet.analysis.dockerfiles.python_system_packages import required_system_packages
 
 
 @dataclass(frozen=True)
 class PythonBuild:
-    """`copies` are the manifests that the installation needs, relative to the context. `companions` are requirements
-    that go with those; `system` are packages of a distribution, perhaps of another one. `adds` are packages that the
-    start command needs and the manifests don't name. `install_project`: the program is itself a package, of which
-    the variables `versioned` say the version, as Git would. `member`: its name in the workspace that the context is,
-    in which it lies in `folder`."""
+    """Inputs of a Python Dockerfile.
+
+    Attributes:
+        manifests: The files needed to install dependencies, relative to the build context.
+        packages: Requirements to install if there is no `requirements` file.
+        extra_requirements: Requirements that are resolved together with the project's own.
+        system_packages: Operating system packages that the project lists, possibly for another distribution.
+        start_packages: Packages that the start command needs but the manifests do not list.
+        vcs: A dependency is installed from a Git repository.
+        install_project: The application is itself an installable package.
+        version_variables: Environment variables that supply the package version in place of Git metadata.
+        member: The package's name, if the build context is a uv workspace.
+        directory: The application's directory, relative to the build context.
+    """
 
     version: str
     start: str
     manager: str = "pip"
     locked: bool = False
-    copies: tuple[str, ...] = ()
+    manifests: tuple[str, ...] = ()
     requirements: str | None = None
-    wanted: tuple[str, ...] = ()
-    companions: tuple[str, ...] = ()
-    system: tuple[str, ...] = ()
-    adds: tuple[str, ...] = ()
+    packages: tuple[str, ...] = ()
+    extra_requirements: tuple[str, ...] = ()
+    system_packages: tuple[str, ...] = ()
+    start_packages: tuple[str, ...] = ()
     dependencies: frozenset[str] = frozenset()
     vcs: bool = False
     install_project: bool = False
-    versioned: tuple[str, ...] = ()
+    version_variables: tuple[str, ...] = ()
     port: int | None = None
     env: tuple[tuple[str, str], ...] = ()
     member: str | None = None
-    folder: str = "."
+    directory: str = "."
 
 
-def python_recipe(build: PythonBuild) -> str:
-    """Two stages; the second holds no package manager's leftovers, runs as user 10001 and owns `/app`."""
-    compile_with, run_with = libraries(build.dependencies)
-    return dockerfile.joined(
+def generate_python_dockerfile(build: PythonBuild) -> str:
+    """Generate a two-stage Dockerfile. The final image has no build tools and runs as user 10001."""
+    compile_with, run_with = required_system_packages(build.dependencies)
+    return instructions.join_lines(
         f"FROM python:{build.version}-slim AS build",
         "ENV PIP_NO_CACHE_DIR=1 PIP_DISABLE_PIP_VERSION_CHECK=1 PYTHONDONTWRITEBYTECODE=1",
-        dockerfile.apt(tuple(sorted(compile_with | ({"git"} if build.vcs else set())))),
-        _listed(build),
-        _tool(build),
+        instructions.apt_install(tuple(sorted(compile_with | ({"git"} if build.vcs else set())))),
+        _system_packages_step(build),
+        _install_manager_step(build),
         "RUN python -m venv /venv",
         "ENV VIRTUAL_ENV=/venv PATH=/venv/bin:$PATH",
         "WORKDIR /app",
-        dockerfile.env(dict.fromkeys(build.versioned, "0.0.0")),
-        *_dependencies(build),
-        dockerfile.run("pip", "install", *build.adds) if build.adds else None,
-        *_project(build),
+        instructions.env_instruction(dict.fromkeys(build.version_variables, "0.0.0")),
+        *_dependency_steps(build),
+        instructions.run_instruction("pip", "install", *build.start_packages) if build.start_packages else None,
+        *_project_steps(build),
         "",
         f"FROM python:{build.version}-slim",
         "ENV PATH=/venv/bin:$PATH PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1 FORWARDED_ALLOW_IPS=*",
-        dockerfile.env(dict(build.env)),
-        dockerfile.apt(tuple(sorted(run_with))),
-        _listed(build),
+        instructions.env_instruction(dict(build.env)),
+        instructions.apt_install(tuple(sorted(run_with))),
+        _system_packages_step(build),
         "RUN useradd --uid 10001 --create-home app && mkdir /app && chown 10001:10001 /app",
         "WORKDIR /app",
         "COPY --from=build /venv /venv",
         "COPY --chown=10001:10001 . .",
-        f"WORKDIR /app/{build.folder}" if build.folder != "." else None,
+        f"WORKDIR /app/{build.directory}" if build.directory != "." else None,
         "USER 10001",
-        dockerfile.expose(build.port),
-        dockerfile.cmd(build.start),
+        instructions.expose_instruction(build.port),
+        instructions.cmd_instruction(build.start),
     )
 
 
-def _listed(build: PythonBuild) -> str | None:
-    """Each for itself: what is called otherwise here is mostly there already."""
-    if not build.system:
+def _system_packages_step(build: PythonBuild) -> str | None:
+    """Install system packages one by one and ignore failures: a package named differently on Debian is usually
+    already present.
+    """
+    if not build.system_packages:
         return None
     install = "apt-get install --yes --no-install-recommends $package || true"
-    each = f"for package in {' '.join(build.system)}; do {install}; done"
-    return f"RUN apt-get update && {each}; rm -rf /var/lib/apt/lists/*"
+    loop = f"for package in {' '.join(build.system_packages)}; do {install}; done"
+    return f"RUN apt-get update && {loop}; rm -rf /var/lib/apt/lists/*"
 
 
-def _tool(build: PythonBuild) -> str | None:
-    """The package manager, outside of the environment that it fills."""
-    return None if build.manager == "pip" else dockerfile.run("pip", "install", build.manager)
+def _install_manager_step(build: PythonBuild) -> str | None:
+    """Install the package manager outside the virtual environment that it populates."""
+    return None if build.manager == "pip" else instructions.run_instruction("pip", "install", build.manager)
 
 
-def _dependencies(build: PythonBuild) -> list[str]:
-    copy = [f"COPY {json.dumps([path, path])}" for path in build.copies]
+def _dependency_steps(build: PythonBuild) -> list[str]:
+    copy = [f"COPY {json.dumps([path, path])}" for path in build.manifests]
     if build.manager == "uv":
         environment = "ENV UV_PROJECT_ENVIRONMENT=/venv UV_PYTHON_DOWNLOADS=never UV_NO_CACHE=1 UV_LINK_MODE=copy"
         if build.member:
-            return [environment, "COPY . .", dockerfile.run(*_UV_SYNC, "--no-editable", "--package", build.member)]
-        return [environment, *copy, dockerfile.run(*_UV_SYNC, "--no-install-project")]
+            return [
+                environment,
+                "COPY . .",
+                instructions.run_instruction(*_UV_SYNC, "--no-editable", "--package", build.member),
+            ]
+        return [environment, *copy, instructions.run_instruction(*_UV_SYNC, "--no-install-project")]
     if build.manager == "poetry":
         return [
             *copy,
-            dockerfile.run("poetry", "install", "--only", "main", "--no-root", "--no-interaction", "--no-cache"),
+            instructions.run_instruction(
+                "poetry", "install", "--only", "main", "--no-root", "--no-interaction", "--no-cache"
+            ),
         ]
     if build.manager == "pdm":
-        export = dockerfile.run("pdm", "export", "--prod", "--output", "/tmp/requirements.txt")
-        return [*copy, export, dockerfile.run("pip", "install", "--requirement", "/tmp/requirements.txt")]
+        export = instructions.run_instruction("pdm", "export", "--prod", "--output", "/tmp/requirements.txt")
+        return [
+            *copy,
+            export,
+            instructions.run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
+        ]
     if build.manager == "pipenv":
         export = "RUN pipenv requirements --hash > /tmp/requirements.txt"
-        return [*copy, export, dockerfile.run("pip", "install", "--requirement", "/tmp/requirements.txt")]
+        return [
+            *copy,
+            export,
+            instructions.run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
+        ]
     if build.requirements:
-        return [*copy, dockerfile.run("pip", "install", "--requirement", build.requirements, *build.companions)]
+        return [
+            *copy,
+            instructions.run_instruction(
+                "pip", "install", "--requirement", build.requirements, *build.extra_requirements
+            ),
+        ]
     return (
-        [dockerfile.run("pip", "install", *build.wanted, *build.companions)]
-        if build.wanted or build.companions
+        [instructions.run_instruction("pip", "install", *build.packages, *build.extra_requirements)]
+        if build.packages or build.extra_requirements
         else []
     )
 
@@ -112,9 +142,9 @@ def _dependencies(build: PythonBuild) -> list[str]:
 _UV_SYNC = ("uv", "sync", "--frozen", "--no-dev", "--inexact")
 
 
-def _project(build: PythonBuild) -> list[str]:
+def _project_steps(build: PythonBuild) -> list[str]:
     if not build.install_project or build.member:
         return []
     if build.manager == "uv":
-        return ["COPY . .", dockerfile.run(*_UV_SYNC, "--no-editable")]
-    return ["COPY . .", dockerfile.run("pip", "install", "--no-deps", ".")]
+        return ["COPY . .", instructions.run_instruction(*_UV_SYNC, "--no-editable")]
+    return ["COPY . .", instructions.run_instruction("pip", "install", "--no-deps", ".")]

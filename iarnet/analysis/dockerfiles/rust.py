@@ -1,69 +1,86 @@
-"""The Dockerfile of a Rust program."""
+"""Dockerfile generation for Rust applications."""
 
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from iarnet.analysis.dockerfiles import dockerfile
-from iarnet.analysis.dockerfiles.stages import Stages, stages_recipe
+from iarnet.analysis.dockerfiles import instructions
+from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 
 _OLDEST_BOOKWORM = (1, 70)
-_PROGRAM = "/out/program"
-_KEPT = ("/usr/local/cargo/registry", "/usr/local/cargo/git", "/src/target")
+_BINARY_PATH = "/out/program"
+_CACHE_DIRS = ("/usr/local/cargo/registry", "/usr/local/cargo/git", "/src/target")
 
 
 @dataclass(frozen=True)
 class RustBuild:
-    """`version`: as `1.75`, None for the newest. `copied` lie beside the program; `root` is the package's folder and
-    `context` its workspace's."""
+    """Inputs of a Rust Dockerfile.
+
+    Attributes:
+        version: The toolchain version, such as `1.75`, or None for the latest.
+        assets: Files and directories to copy next to the binary.
+        root: The package's directory.
+        context: The workspace's directory.
+    """
 
     version: str | None
     start: str
     binary: str
     dependencies: frozenset[str] = frozenset()
-    copied: tuple[str, ...] = ()
+    assets: tuple[str, ...] = ()
     root: str = "."
     context: str = "."
     port: int | None = None
     env: Mapping[str, str] | None = None
 
 
-def rust_recipe(build: RustBuild) -> str:
-    """What is compiled on an older distribution also runs on a newer one, not the other way round."""
-    folder = "" if build.root == build.context else build.root.removeprefix(f"{build.context}/") + "/"
-    secure = bool({"openssl", "openssl-sys", "native-tls", "reqwest"} & build.dependencies)
+def generate_rust_dockerfile(build: RustBuild) -> str:
+    """Generate a Dockerfile that builds a release binary and runs it on Debian bookworm.
+
+    Old toolchains build on bullseye. That works because binaries run on newer distributions, though not on older
+    ones.
+    """
+    directory = "" if build.root == build.context else build.root.removeprefix(f"{build.context}/") + "/"
+    needs_openssl = bool({"openssl", "openssl-sys", "native-tls", "reqwest"} & build.dependencies)
     postgres = bool({"diesel", "pq-sys"} & build.dependencies)
-    tools = (("pkg-config", "libssl-dev") if secure else ()) + (("libpq-dev",) if postgres else ())
+    tools = (("pkg-config", "libssl-dev") if needs_openssl else ()) + (("libpq-dev",) if postgres else ())
     if "tonic" in build.dependencies:
         tools += ("protobuf-compiler",)
     number = tuple(int(part) for part in (build.version or "9.9").split("."))
     base = "bookworm" if number >= _OLDEST_BOOKWORM else "bullseye"
-    return stages_recipe(
-        Stages(
+    return generate_two_stage_dockerfile(
+        TwoStageBuild(
             f"rust:{build.version or '1'}-slim-{base}",
             "debian:bookworm-slim",
             build.start,
             tools=tools,
-            steps=(_compile(f"{folder}Cargo.toml", build.binary),),
-            results=(
-                (_PROGRAM, f"/app/{build.binary}"),
-                *((f"/src/{folder}{name}", f"/app/{name}") for name in build.copied),
+            steps=(_build_step(f"{directory}Cargo.toml", build.binary),),
+            artifacts=(
+                (_BINARY_PATH, f"/app/{build.binary}"),
+                *((f"/src/{directory}{name}", f"/app/{name}") for name in build.assets),
             ),
-            packages=("ca-certificates", *(("libssl3",) if secure else ()), *(("libpq5",) if postgres else ())),
+            packages=(
+                "ca-certificates",
+                *(("libssl3",) if needs_openssl else ()),
+                *(("libpq5",) if postgres else ()),
+            ),
             env=build.env,
             port=build.port,
         )
     )
 
 
-def _compile(manifest: str, binary: str) -> str:
-    """What was compiled before stays, dependencies above all. Cargo tells by its time whether a file has changed
-    since, and a layer of an earlier build has files that are older."""
-    # By its place: by name it can't be told from a dependency that is called the same.
+def _build_step(manifest: str, binary: str) -> str:
+    """Return the build step, which caches compiled dependencies between builds.
+
+    Sources are touched first: Cargo detects changes by mtime, and files from a cached layer can be older than the
+    cached artifacts.
+    """
+    # Select the package by path, because its name may collide with a dependency's.
     program = shlex.join(("cargo", "build", "--release", "--manifest-path", manifest, "--bin", binary))
     steps = (
         "find . -path ./target -prune -o -type f -exec touch {} +",
         program,
-        f"install -D {shlex.quote(f'target/release/{binary}')} {_PROGRAM}",
+        f"install -D {shlex.quote(f'target/release/{binary}')} {_BINARY_PATH}",
     )
-    return f"RUN {dockerfile.kept(*_KEPT)}{' && '.join(steps)}"
+    return f"RUN {instructions.cache_mounts(*_CACHE_DIRS)}{' && '.join(steps)}"

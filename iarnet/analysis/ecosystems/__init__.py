@@ -1,0 +1,1 @@
+"""Language detectors: each inspects one directory and returns the profile of the service in it."""

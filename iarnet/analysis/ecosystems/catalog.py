@@ -1,37 +1,38 @@
-"""The ecosystems, in the order in which they are asked: a page in the folder of a program belongs to the program.
+"""The language detectors, in the order in which they are tried; the first match wins.
 
-Languages whose projects often hold a `package.json` for their pages come before Node.
+Languages whose projects often have a `package.json` for front-end assets come before Node.js. Static sites come near
+the end, because an HTML file next to a service's code belongs to that service.
 """
 
 from iarnet.analysis.base import Ecosystem
-from iarnet.analysis.ecosystems.c import C
-from iarnet.analysis.ecosystems.deno import Deno
-from iarnet.analysis.ecosystems.dotnet import Dotnet
-from iarnet.analysis.ecosystems.elixir import Elixir
-from iarnet.analysis.ecosystems.go.detector import Go
-from iarnet.analysis.ecosystems.java.detector import Java
-from iarnet.analysis.ecosystems.node.detector import Node
-from iarnet.analysis.ecosystems.php.detector import Php
-from iarnet.analysis.ecosystems.python.detector import Python
-from iarnet.analysis.ecosystems.ruby import Ruby
-from iarnet.analysis.ecosystems.rust import Rust
-from iarnet.analysis.ecosystems.shell import Shell
-from iarnet.analysis.ecosystems.static import Static
-from iarnet.analysis.ecosystems.toolchains import Toolchains
+from iarnet.analysis.ecosystems.c_cpp import CDetector
+from iarnet.analysis.ecosystems.deno import DenoDetector
+from iarnet.analysis.ecosystems.dotnet import DotnetDetector
+from iarnet.analysis.ecosystems.elixir import ElixirDetector
+from iarnet.analysis.ecosystems.go.detector import GoDetector
+from iarnet.analysis.ecosystems.java.detector import JavaDetector
+from iarnet.analysis.ecosystems.node.detector import NodeDetector
+from iarnet.analysis.ecosystems.php.detector import PhpDetector
+from iarnet.analysis.ecosystems.python.detector import PythonDetector
+from iarnet.analysis.ecosystems.ruby import RubyDetector
+from iarnet.analysis.ecosystems.rust import RustDetector
+from iarnet.analysis.ecosystems.shell_script import ShellScriptDetector
+from iarnet.analysis.ecosystems.static_site import StaticSiteDetector
+from iarnet.analysis.ecosystems.toolchains import ToolchainDetector
 
 ECOSYSTEMS: tuple[Ecosystem, ...] = (
-    Python(),
-    Php(),
-    Ruby(),
-    Elixir(),
-    Deno(),
-    Node(),
-    Go(),
-    Rust(),
-    Java(),
-    Dotnet(),
-    Toolchains(),
-    C(),
-    Static(),
-    Shell(),
+    PythonDetector(),
+    PhpDetector(),
+    RubyDetector(),
+    ElixirDetector(),
+    DenoDetector(),
+    NodeDetector(),
+    GoDetector(),
+    RustDetector(),
+    JavaDetector(),
+    DotnetDetector(),
+    ToolchainDetector(),
+    CDetector(),
+    StaticSiteDetector(),
+    ShellScriptDetector(),
 )

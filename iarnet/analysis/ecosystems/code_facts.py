@@ -1,25 +1,25 @@
-"""What reading the code has shown, whatever the language: settings, listening sockets, health routes."""
+"""Language-independent results of scanning source code: environment variables, listeners and health routes."""
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from posixpath import basename
 from typing import Literal
 
-from iarnet.analysis.ecosystems.notes import Notes
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.models.component import EnvVar, HealthCheck, Port
 
-ENV_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]{0,255}")
+_ENV_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]{0,255}")
 HEALTH_PATH = re.compile(
     r"/(?:api/)?(?:v\d/)?(?:_?_?health|healthz|health[-_]?check|health/(?:live|ready)|livez?|ready|readyz|readiness|liveness"
     r"|ping|up)/?"
 )
 _HEALTH_STEMS = ("/health", "/_health", "/__health", "/live", "/ready", "/ping", "/up")
-Protocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
-LOOPBACK = ("127.0.0.1", "localhost", "::1")
+PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
+LOOPBACK_HOSTS = ("127.0.0.1", "localhost", "::1")
 
-# Set by every shell, engine or language runtime, not by whoever deploys.
-_AMBIENT = re.compile(
+# Variables set by the shell, the container engine or the language runtime, not by the operator.
+_RUNTIME_VARIABLES = re.compile(
     r"HOME|PATH|PWD|OLDPWD|USER|USERNAME|LOGNAME|SHELL|TERM|LANG|LC_ALL|TZ|HOSTNAME|TMP|TEMP|TMPDIR|CI|EDITOR|PAGER|COLUMNS"
     r"|USERPROFILE|NOTIFY_SOCKET|LISTEN_(PID|FDS|FDNAMES)|INVOCATION_ID|JOURNAL_STREAM"
     r"|DISPLAY|APPDATA|SYSTEMROOT|COMSPEC|NO_COLOR|FORCE_COLOR|XDG_\w+|NODE_ENV|NODE_OPTIONS|PYTHONPATH|PYTHONUNBUFFERED"
@@ -30,8 +30,8 @@ _HEALTH_ORDER = ("health", "ready", "live", "ping", "up")
 
 
 @dataclass(frozen=True)
-class EnvRead:
-    """The code reads the setting `name`; `required` when it fails without."""
+class EnvVarRead:
+    """One read of an environment variable in source code; `required` means that the code fails without it."""
 
     name: str
     file: str
@@ -41,126 +41,162 @@ class EnvRead:
 
 
 @dataclass(frozen=True)
-class Listen:
-    """The code opens `port` (None: not known), which the setting `env` can change, on `host` (None: not said).
+class SocketListener:
+    """A listening socket that source code opens.
 
-    `name` is what holds the number when it is defined in another file (`settings.port`)."""
+    Attributes:
+        port: The port number, or None if it is unknown.
+        env_var: The environment variable that overrides the port.
+        host: The bind address, or None if the code doesn't set one.
+        port_symbol: The identifier that holds the port when another file defines it (`port` in `settings.port`).
+    """
 
     file: str
     line: int
     port: int | None = None
-    env: str | None = None
+    env_var: str | None = None
     host: str | None = None
-    protocol: Protocol = "http"
-    name: str | None = None
+    protocol: PortProtocol = "http"
+    port_symbol: str | None = None
 
 
 @dataclass(frozen=True)
-class Route:
+class HealthRoute:
+    """An HTTP route whose path is a conventional health endpoint."""
+
     path: str
     file: str
     line: int
 
 
 @dataclass
-class Seen:
-    """Everything seen in one program. `pages`: it answers with HTML; `numbers`: ports by name, for `Listen.name`;
-    `optional`: settings that it asks for before it uses them; `baked`: such that a build writes into the program;
-    `consumes`: it asks a broker for its work."""
+class CodeFacts:
+    """Facts collected from the source code of one service.
 
-    env: list[EnvRead] = field(default_factory=list)
-    listens: list[Listen] = field(default_factory=list)
-    health: list[Route] = field(default_factory=list)
-    numbers: dict[str, tuple[int | None, str | None]] = field(default_factory=dict)
-    pages: bool = False
-    optional: set[str] = field(default_factory=set)
-    baked: set[str] = field(default_factory=set)
-    consumes: bool = False
+    Attributes:
+        named_ports: Port and overriding environment variable by identifier, to resolve `port_symbol`.
+        serves_html: The service responds with HTML.
+        optional_env: Variables whose presence the code checks before it uses them.
+        inlined_env: Variables whose values the build writes into its output.
+        is_consumer: The service consumes messages from a broker.
+    """
 
-    def read(self, name: str, file: str, line: int, *, required: bool = False, default: str | None = None) -> None:
-        if ENV_NAME.fullmatch(name) and not _AMBIENT.fullmatch(name):
-            self.env.append(EnvRead(name, file, line, required, default))
+    env: list[EnvVarRead] = field(default_factory=list)
+    listeners: list[SocketListener] = field(default_factory=list)
+    health_routes: list[HealthRoute] = field(default_factory=list)
+    named_ports: dict[str, tuple[int | None, str | None]] = field(default_factory=dict)
+    serves_html: bool = False
+    optional_env: set[str] = field(default_factory=set)
+    inlined_env: set[str] = field(default_factory=set)
+    is_consumer: bool = False
 
-    def add(self, other: "Seen") -> None:
-        """Everything that `other` has, too."""
+    def record_env(
+        self, name: str, file: str, line: int, *, required: bool = False, default: str | None = None
+    ) -> None:
+        """Record a read of an environment variable, unless the name is invalid or the runtime sets it."""
+        if _ENV_NAME.fullmatch(name) and not _RUNTIME_VARIABLES.fullmatch(name):
+            self.env.append(EnvVarRead(name, file, line, required, default))
+
+    def merge(self, other: "CodeFacts") -> None:
+        """Add all facts of `other`; existing named ports take precedence."""
         self.env += other.env
-        self.listens += other.listens
-        self.health += other.health
-        self.numbers = other.numbers | self.numbers
-        self.pages = self.pages or other.pages
-        self.optional |= other.optional
-        self.baked |= other.baked
-        self.consumes = self.consumes or other.consumes
+        self.listeners += other.listeners
+        self.health_routes += other.health_routes
+        self.named_ports = other.named_ports | self.named_ports
+        self.serves_html = self.serves_html or other.serves_html
+        self.optional_env |= other.optional_env
+        self.inlined_env |= other.inlined_env
+        self.is_consumer = self.is_consumer or other.is_consumer
 
-    def copy(self) -> "Seen":
-        """One that can be added to."""
-        found = Seen()
-        found.add(self)
-        return found
+    def copy(self) -> "CodeFacts":
+        """Return a copy that can be extended without changing a cached original."""
+        duplicate = CodeFacts()
+        duplicate.merge(self)
+        return duplicate
 
-    def route(self, path: str, file: str, line: int) -> None:
-        """A route of the code; only the usual names of health checks are kept."""
+    def record_route(self, path: str, file: str, line: int) -> None:
+        """Record an HTTP route if its path is a conventional health endpoint."""
         if HEALTH_PATH.fullmatch(path):
-            self.health.append(Route(path, file, line))
+            self.health_routes.append(HealthRoute(path, file, line))
 
 
-def may_have_health(text: str) -> bool:
-    """Whether it is worth looking for routes: no text without one of these has a path that `Seen.route` keeps."""
+def may_contain_health_path(text: str) -> bool:
+    """Return whether the text can contain a health path; a cheap test before the route patterns run."""
     return any(stem in text for stem in _HEALTH_STEMS)
 
 
-def settings(reads: Iterable[EnvRead], notes: Notes, given: dict[str, str] | None = None) -> tuple[EnvVar, ...]:
-    """One `EnvVar` per name, sorted. `given` are values that the start command or the image needs; a default in the
-    code is not a value: it becomes the clue `env.NAME`, so that what nobody has given can still be told."""
-    values = given or {}
+def collect_env_vars(
+    reads: Iterable[EnvVarRead], evidence: EvidenceCollector, env_values: dict[str, str] | None = None
+) -> tuple[EnvVar, ...]:
+    """Return one `EnvVar` per variable name, sorted by name.
+
+    A default in the code doesn't become the variable's value. It is recorded as the evidence `env.NAME`, so that
+    later passes know what applies when the variable is unset.
+
+    Args:
+        reads: The reads found in source code.
+        evidence: Receives one entry per distinct name and default.
+        env_values: Values that the start command or the image needs. These variables are never required.
+    """
+    values = env_values or {}
     required: dict[str, bool] = dict.fromkeys(values, False)
-    clued: set[tuple[str, str | None]] = set()
+    recorded: set[tuple[str, str | None]] = set()
     for read in reads:
         required[read.name] = required.get(read.name, False) or (read.required and read.name not in values)
-        if (read.name, read.default) not in clued:
-            clued.add((read.name, read.default))
-            notes.clue(f"env.{read.name}", read.default or "", read.file, read.line)
+        if (read.name, read.default) not in recorded:
+            recorded.add((read.name, read.default))
+            evidence.add(f"env.{read.name}", read.default or "", read.file, read.line)
     return tuple(EnvVar(name=n, value=values.get(n), required=required[n]) for n in sorted(required))
 
 
-def resolve(seen: Seen) -> None:
-    """Give listens that name a number from another file that number."""
-    seen.listens = [_resolved(listen, seen) for listen in seen.listens]
+def resolve_listener_ports(facts: CodeFacts) -> None:
+    """Fill in the port of each listener that refers to an identifier defined in another file."""
+    facts.listeners = [_with_resolved_port(listener, facts) for listener in facts.listeners]
 
 
-def opened(seen: Seen, file: str | None = None) -> Listen | None:
-    """The listen that matters, of `file` when it is given: one with a known port before one without."""
-    candidates = [listen for listen in seen.listens if file is None or listen.file == file]
-    return min(candidates, key=_preference, default=None)
+def find_primary_listener(facts: CodeFacts, file: str | None = None) -> SocketListener | None:
+    """Return the service's main listener, restricted to `file` if given.
+
+    Listeners with a known port or port variable come first, then those in the shallowest file.
+    """
+    candidates = [listener for listener in facts.listeners if file is None or listener.file == file]
+    return min(candidates, key=_listener_rank, default=None)
 
 
-def health_check(seen: Seen, port: int | None) -> HealthCheck | None:
-    """An HTTP check of the route that says most about readiness; None when the code has none."""
-    route = min(seen.health, key=lambda r: _rank(r.path), default=None)
+def build_health_check(facts: CodeFacts, port: int | None) -> HealthCheck | None:
+    """Return an HTTP health check for the best health route, or None if the code has none."""
+    route = find_health_route(facts)
     if route is None:
         return None
     return HealthCheck(type="http", path=route.path, port=port)
 
 
-def health_route(seen: Seen) -> Route | None:
-    return min(seen.health, key=lambda r: _rank(r.path), default=None)
+def find_health_route(facts: CodeFacts) -> HealthRoute | None:
+    """Return the route that best indicates readiness: health, then ready, live, ping and up."""
+    return min(facts.health_routes, key=lambda r: _health_path_rank(r.path), default=None)
 
 
-def ports(port: int | None, protocol: Protocol = "http") -> tuple[Port, ...]:
+def make_ports(port: int | None, protocol: PortProtocol = "http") -> tuple[Port, ...]:
+    """Return a tuple with the one port, or an empty tuple if there is no port."""
     return (Port(port=port, protocol=protocol),) if port else ()
 
 
-def _resolved(listen: Listen, seen: Seen) -> Listen:
-    if listen.port is not None or listen.name not in seen.numbers:
-        return listen
-    port, env = seen.numbers[listen.name]
-    return Listen(listen.file, listen.line, port, listen.env or env, listen.host, listen.protocol, listen.name)
+def _with_resolved_port(listener: SocketListener, facts: CodeFacts) -> SocketListener:
+    if listener.port is not None or listener.port_symbol not in facts.named_ports:
+        return listener
+    port, env = facts.named_ports[listener.port_symbol]
+    return replace(listener, port=port, env_var=listener.env_var or env)
 
 
-def _preference(listen: Listen) -> tuple[bool, int, str, int]:
-    return (listen.port is None and listen.env is None, listen.file.count("/"), basename(listen.file), listen.line)
+def _listener_rank(listener: SocketListener) -> tuple[bool, int, str, int]:
+    return (
+        listener.port is None and listener.env_var is None,
+        listener.file.count("/"),
+        basename(listener.file),
+        listener.line,
+    )
 
 
-def _rank(path: str) -> tuple[int, int, str]:
+def _health_path_rank(path: str) -> tuple[int, int, str]:
     order = next((i for i, word in enumerate(_HEALTH_ORDER) if word in path), len(_HEALTH_ORDER))
     return (order, len(path), path)

@@ -1,78 +1,100 @@
-""".NET: C#, F#, Visual Basic; ASP.NET Core, workers, console programs."""
+"""Detector for .NET projects in C#, F# and Visual Basic: ASP.NET Core, workers and console applications."""
 
 import re
 from dataclasses import replace
 from posixpath import basename, dirname, normpath
 from xml.etree.ElementTree import Element
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.dotnet import DotnetBuild, dotnet_recipe
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_xml
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles.dotnet import DotnetBuild, generate_dotnet_dockerfile
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import find_line, join_path, list_file_names, read_xml
+from iarnet.analysis.ecosystems.profile_builder import (
+    FrameworkSpec,
+    ServiceOutline,
+    build_library_profile,
+    build_profile,
+    match_framework,
+)
+from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
 from iarnet.models.component import ComponentKind
 
-LANGUAGES = {".csproj": "c#", ".fsproj": "f#", ".vbproj": "vb"}
+_LANGUAGE_BY_SUFFIX = {".csproj": "c#", ".fsproj": "f#", ".vbproj": "vb"}
 DEFAULT_VERSION = "8.0"
 _URLS = (("ASPNETCORE_URLS", "http://0.0.0.0:{port}"),)
 FRAMEWORKS = (
-    Framework("blazor", ("microsoft.aspnetcore.components.webassembly.server",), pages=True, honours=_URLS),
-    Framework("giraffe", ("giraffe",), honours=_URLS),
-    Framework("grpc", ("grpc.aspnetcore",), protocol="grpc", honours=_URLS),
-    Framework("aspnetcore", ("microsoft.net.sdk.web", "microsoft.aspnetcore.app", "microsoft.aspnetcore.all"),
-              honours=_URLS),
-    Framework("worker", ("microsoft.net.sdk.worker",), None),
-)  # fmt: skip
-_TESTS = ("microsoft.net.test.sdk", "xunit", "nunit", "mstest.testframework")
-_VARIABLE = (
+    FrameworkSpec(
+        "blazor", ("microsoft.aspnetcore.components.webassembly.server",), serves_html=True, server_env=_URLS
+    ),
+    FrameworkSpec("giraffe", ("giraffe",), server_env=_URLS),
+    FrameworkSpec("grpc", ("grpc.aspnetcore",), protocol="grpc", server_env=_URLS),
+    FrameworkSpec(
+        "aspnetcore",
+        ("microsoft.net.sdk.web", "microsoft.aspnetcore.app", "microsoft.aspnetcore.all"),
+        server_env=_URLS,
+    ),
+    FrameworkSpec("worker", ("microsoft.net.sdk.worker",), None),
+)
+_TEST_PACKAGES = ("microsoft.net.test.sdk", "xunit", "nunit", "mstest.testframework")
+_ENV_READ = (
     r"(?:Environment\.GetEnvironmentVariable\(\s{0,20}\"(?=[A-Za-z_])|[cC]onfiguration\[\"(?=[A-Z0-9_]{1,80}\"))"
     r"(?P<name>\w{1,80})\"\s{0,20}[\])]"
 )
-SIGNS = Signs(
+SOURCE_PATTERNS = SourcePatterns(
     (".cs", ".fs", ".vb"),
-    re.compile(rf"{_VARIABLE}(?:\s{{0,20}}\?\?\s{{0,20}}\"(?P<default>[^\"\n]{{0,200}})\")?"),
+    re.compile(rf"{_ENV_READ}(?:\s{{0,20}}\?\?\s{{0,20}}\"(?P<default>[^\"\n]{{0,200}})\")?"),
     listen=re.compile(
         r"(?:UseUrls|\.Run|ListenAnyIP|\.Listen|HttpListener\.Prefixes\.Add|TcpListener|Urls\.Add)\((?P<at>[^\n;]{1,160})"
     ),
     route=re.compile(r"(?:MapGet|MapHealthChecks|UseHealthChecks)\(\s{0,20}\"(?P<path>/[\w/-]{1,60})\""),
-    pages=re.compile(
+    html=re.compile(
         r"AddRazorPages|AddControllersWithViews|MapRazorPages|AddServerSideBlazor|AddRazorComponents|AddMvc\(|UseStaticFiles"
     ),
-    waits=re.compile(
+    long_running=re.compile(
         r"BackgroundService|IHostedService|while\s{0,20}\(\s{0,20}true\s{0,20}\)|Thread\.Sleep\(Timeout"
     ),
 )
-_ENTRY = re.compile(
+_ENTRY_POINT = re.compile(
     r"static\s{1,20}(?:async\s{1,20})?(?:void|int|Task(?:<int>)?)\s{1,20}Main\s{0,20}\(|\[<EntryPoint>\]|Sub Main\("
     r"|WebApplication\.Create"
 )
 
 
-class Dotnet:
+class DotnetDetector:
+    """Detects .NET projects."""
+
     name = "dotnet"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        found = sorted(name for name in names(files, root) if name.endswith(tuple(LANGUAGES)))
-        if not found:
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the first project file in `root`; libraries and tests are not runnable."""
+        project_files = sorted(
+            name for name in list_file_names(files, root) if name.endswith(tuple(_LANGUAGE_BY_SUFFIX))
+        )
+        if not project_files:
             return None
-        notes, manifest = Notes(), join(root, found[0])
-        document = read_xml(files, manifest, own=True)
-        language = LANGUAGES[found[0][found[0].rindex(".") :]]
+        evidence, manifest = EvidenceCollector(), join_path(root, project_files[0])
+        document = read_xml(files, manifest, strict=True)
+        language = _LANGUAGE_BY_SUFFIX[project_files[0][project_files[0].rindex(".") :]]
         dependencies = _dependencies(files, manifest, document)
-        code = read_signs(files, root, SIGNS, ())
-        entry = code.find(_ENTRY, [join(root, f"Program{suffix}") for suffix in SIGNS.suffixes])
-        program = _runs(document, dependencies) or (
+        code = scan_sources(files, root, SOURCE_PATTERNS, ())
+        entry = code.find(_ENTRY_POINT, [join_path(root, f"Program{suffix}") for suffix in SOURCE_PATTERNS.suffixes])
+        is_executable = _is_executable(document, dependencies) or (
             entry is not None and document is not None and "Sdk" not in document.attrib
         )
-        if not program or any(name in dependencies for name in _TESTS):
-            return library(root, language, dependencies, notes)
-        name = _property(document, "AssemblyName") or found[0].rpartition(".")[0]
-        framework = chosen(FRAMEWORKS, dependencies)
-        context = _context(root, document)
-        build = DotnetBuild(_version(files, manifest, document, notes), f"dotnet {name}.dll", name, manifest, context,
-                            web=framework is not None and framework.port is not None)  # fmt: skip
-        outline = Outline(
+        if not is_executable or any(name in dependencies for name in _TEST_PACKAGES):
+            return build_library_profile(root, language, dependencies, evidence)
+        name = _property(document, "AssemblyName") or project_files[0].rpartition(".")[0]
+        framework = match_framework(FRAMEWORKS, dependencies)
+        context = _build_context(root, document)
+        build = DotnetBuild(
+            _dotnet_version(files, manifest, document, evidence),
+            f"dotnet {name}.dll",
+            name,
+            manifest,
+            context,
+            web=framework is not None and framework.port is not None,
+        )
+        outline = ServiceOutline(
             root,
             language,
             manifest,
@@ -80,21 +102,21 @@ class Dotnet:
             framework=framework,
             file=entry[0] if entry else manifest,
             line=entry[1] if entry else None,
-            seen=code.seen,
-            dependencies=_plain(_reached(files, manifest, document) | dependencies),
-            kind=_kind(framework),
-            waits=code.waits,
+            facts=code.facts,
+            dependencies=_with_aspire_drivers(_transitive_packages(files, manifest, document) | dependencies),
+            kind=_component_kind(framework),
+            long_running=code.long_running,
             context=context,
-            recipe=lambda port, env: dotnet_recipe(replace(build, port=port, env=env)),
+            render_dockerfile=lambda port, env: generate_dotnet_dockerfile(replace(build, port=port, env=env)),
         )
-        return profile(outline, notes)
+        return build_profile(outline, evidence)
 
 
-def _kind(framework: Framework | None) -> ComponentKind | None:
+def _component_kind(framework: FrameworkSpec | None) -> ComponentKind | None:
     return "worker" if framework and framework.port is None else None
 
 
-def _all(document: Element | None, tag: str) -> list[Element]:
+def _find_elements(document: Element | None, tag: str) -> list[Element]:
     return (
         [e for e in document.iter() if isinstance(e.tag, str) and e.tag.rpartition("}")[2] == tag]
         if document is not None
@@ -103,78 +125,82 @@ def _all(document: Element | None, tag: str) -> list[Element]:
 
 
 def _property(document: Element | None, name: str) -> str | None:
-    return next((e.text.strip() for e in _all(document, name) if e.text and "$(" not in e.text), None)
+    return next((e.text.strip() for e in _find_elements(document, name) if e.text and "$(" not in e.text), None)
 
 
-def _dependencies(files: Files, manifest: str, document: Element | None) -> dict[str, int | None]:
-    """Packages in lower case, as NuGet compares them, and the SDK."""
+def _dependencies(files: RepoFiles, manifest: str, document: Element | None) -> dict[str, int | None]:
+    """Return the project's SDKs and packages with their lines, in lower case as NuGet compares them."""
     text = files.text(manifest)
-    named = [
-        e.get("Include") or "" for tag in ("PackageReference", "FrameworkReference") for e in _all(document, tag)
+    packages = [
+        e.get("Include") or ""
+        for tag in ("PackageReference", "FrameworkReference")
+        for e in _find_elements(document, tag)
     ]
     sdks = [(document.get("Sdk") or "") if document is not None else ""]
-    sdks += [e.get("Name") or "" for e in _all(document, "Sdk")]
-    return {name.partition("/")[0].lower(): line_of(text, f'"{name}"') for name in [*sdks, *named] if name}
+    sdks += [e.get("Name") or "" for e in _find_elements(document, "Sdk")]
+    return {name.partition("/")[0].lower(): find_line(text, f'"{name}"') for name in [*sdks, *packages] if name}
 
 
-def _plain(dependencies: dict[str, int | None]) -> dict[str, int | None]:
-    """Aspire's packages wrap those of the drivers, and are called after them."""
+def _with_aspire_drivers(dependencies: dict[str, int | None]) -> dict[str, int | None]:
+    """Add each Aspire package without its `aspire.` prefix, which gives the name of the driver that it wraps."""
     return dependencies | {name.removeprefix("aspire."): line for name, line in dependencies.items()}
 
 
-def _runs(document: Element | None, dependencies: dict[str, int | None]) -> bool:
-    """The SDK for web and for workers makes programs, the plain one where it is told so."""
+def _is_executable(document: Element | None, dependencies: dict[str, int | None]) -> bool:
+    """Return whether the project builds a server-side executable: the Web or Worker SDK, or `OutputType` Exe."""
     kind = (_property(document, "OutputType") or "").lower()
-    if _ORCHESTRATOR & dependencies.keys() or _DESKTOP & {(name, _property(document, name)) for name, _ in _DESKTOP}:
+    if _ASPIRE_HOST_PACKAGES & dependencies.keys() or _DESKTOP_PROPERTIES & {
+        (name, _property(document, name)) for name, _ in _DESKTOP_PROPERTIES
+    }:
         return False
     if {"microsoft.net.sdk.web", "microsoft.net.sdk.worker"} & dependencies.keys():
         return kind != "library"
-    return kind in ("exe", "winexe") and not _WINDOWS.fullmatch(_property(document, "TargetFramework") or "")
+    return kind in ("exe", "winexe") and not _WINDOWS_TARGET.fullmatch(_property(document, "TargetFramework") or "")
 
 
-_ORCHESTRATOR = {"aspire.apphost.sdk", "aspire.hosting.apphost"}
-"""It starts the other programs on a developer's machine."""
-_WINDOWS = re.compile(r"net[1-4]\d{1,2}|.*-windows[\d.]*")
-"""The .NET of one system."""
-_DESKTOP = {("UseMaui", "true"), ("UseWPF", "true"), ("UseWindowsForms", "true")}
+_ASPIRE_HOST_PACKAGES = {"aspire.apphost.sdk", "aspire.hosting.apphost"}
+"""An Aspire AppHost only starts the other projects on a developer's machine."""
+_WINDOWS_TARGET = re.compile(r"net[1-4]\d{1,2}|.*-windows[\d.]*")
+"""Target frameworks that run on Windows only."""
+_DESKTOP_PROPERTIES = {("UseMaui", "true"), ("UseWPF", "true"), ("UseWindowsForms", "true")}
 
 
-def _reached(files: Files, manifest: str, document: Element | None) -> dict[str, int | None]:
-    """Packages of the projects that this one refers to, directly or not."""
+def _transitive_packages(files: RepoFiles, manifest: str, document: Element | None) -> dict[str, int | None]:
+    """Return the packages of all projects that this one references, directly or transitively."""
     found: dict[str, int | None] = {}
-    seen, waiting = {manifest}, [(manifest, document)]
-    while waiting and len(seen) < MAX_PROJECTS:
-        path, described = waiting.pop()
-        for target in _references(path, described) - seen:
-            seen.add(target)
-            inner = read_xml(files, target)
-            named = [(e.get("Include") or "").lower() for e in _all(inner, "PackageReference")]
-            found |= dict.fromkeys(name for name in named if name)
-            waiting.append((target, inner))
+    visited, pending = {manifest}, [(manifest, document)]
+    while pending and len(visited) < MAX_PROJECTS:
+        path, project = pending.pop()
+        for target in _project_references(path, project) - visited:
+            visited.add(target)
+            referenced = read_xml(files, target)
+            packages = [(e.get("Include") or "").lower() for e in _find_elements(referenced, "PackageReference")]
+            found |= dict.fromkeys(name for name in packages if name)
+            pending.append((target, referenced))
     return found
 
 
 MAX_PROJECTS = 60
 
 
-def _references(manifest: str, document: Element | None) -> set[str]:
-    texts = [(e.get("Include") or "").replace("\\", "/") for e in _all(document, "ProjectReference")]
-    return {path for text in texts if not (path := normpath(join(dirname(manifest), text))).startswith("..")}
+def _project_references(manifest: str, document: Element | None) -> set[str]:
+    texts = [(e.get("Include") or "").replace("\\", "/") for e in _find_elements(document, "ProjectReference")]
+    return {path for text in texts if not (path := normpath(join_path(dirname(manifest), text))).startswith("..")}
 
 
-def _context(root: str, document: Element | None) -> str:
-    """The folder that also holds the projects that this one refers to."""
+def _build_context(root: str, document: Element | None) -> str:
+    """Return the build context: the nearest directory that also contains the referenced projects."""
     context = root
-    for target in _references(join(root, "."), document):
+    for target in _project_references(join_path(root, "."), document):
         while context != "." and not target.startswith(f"{context}/"):
             context = dirname(context) or "."
     return context
 
 
-def _version(files: Files, manifest: str, document: Element | None, notes: Notes) -> str:
-    wish = _property(document, "TargetFramework") or _property(document, "TargetFrameworks") or ""
-    found = re.search(r"net(?:coreapp)?(\d{1,2}\.\d)", wish)
+def _dotnet_version(files: RepoFiles, manifest: str, document: Element | None, evidence: EvidenceCollector) -> str:
+    target = _property(document, "TargetFramework") or _property(document, "TargetFrameworks") or ""
+    found = re.search(r"net(?:coreapp)?(\d{1,2}\.\d)", target)
     if not found:
         return DEFAULT_VERSION
-    notes.clue("version", found[1], manifest, line_of(files.text(manifest), basename(wish)))
+    evidence.add("version", found[1], manifest, find_line(files.text(manifest), basename(target)))
     return found[1]

@@ -1,7 +1,8 @@
-"""Reading the files in which a program declares itself.
+"""Bounded reading of package manifests (JSON, TOML, XML) and source files, shared by all detectors.
 
-A broken one is refused where it is the program's `own`: without it another program would be seen, or none, and what
-runs would go. Elsewhere it reads as empty."""
+An invalid manifest is an error when it is the service's own (`strict=True`): ignoring it would detect a different
+service or none, and the next deployment would remove the running one. Any other invalid manifest reads as empty.
+"""
 
 import json
 import re
@@ -13,166 +14,199 @@ from typing import Any, TypeVar
 from xml.etree import ElementTree
 
 from iarnet.analysis import jsonc
-from iarnet.analysis.base import Files
-from iarnet.analysis.files import nearest
-from iarnet.analysis.regex_prefilter import may_match
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.repo_files import sort_by_depth
 from iarnet.errors import InvalidComponent
 
 Parsed = TypeVar("Parsed")
 
-MANIFEST_LIMIT = 300_000  # characters; lock files are larger, and are never parsed
-DOTS_LIMIT = 100  # of a line outside quotes: tomllib's memory grows with the square of a dotted key
-SOURCE_LIMIT = 400
-MATCH_LIMIT = 200
+MAX_MANIFEST_CHARS = 300_000  # characters; lock files are larger and are never parsed
+MAX_TOML_KEY_DOTS = 100  # per line, outside quotes: tomllib needs quadratic memory for a dotted key
+MAX_SOURCE_FILES = 400
+MAX_MATCHES = 200
 
-_LOOSE = ("5", "c", "deno.json")
-"""Ends of the names of files in which comments are allowed."""
+_COMMENTED_JSON_SUFFIXES = ("5", "c", "deno.json")
+"""File name endings of JSON dialects that allow comments (JSON5, JSONC)."""
 
 _QUOTED = re.compile(r"\"[^\"\n]*\"(?!\s*\.)|'[^'\n]*'(?!\s*\.)")
-_TEST_FOLDERS = frozenset(
-    ("test", "tests", "spec", "e2e", "fixtures", "examples", "docs", "benchmarks", "migrations")
-)
+_TEST_DIRS = frozenset(("test", "tests", "spec", "e2e", "fixtures", "examples", "docs", "benchmarks", "migrations"))
 _TEST_FILE = re.compile(r"(^test_|_test\.|\.(test|spec|stories|d)\.|^conftest\.py$)")
 
 
-def join(root: str, name: str) -> str:
-    """`name` below `root`, without `./`."""
+def join_path(root: str, name: str) -> str:
+    """Return the repository path of `name` in the directory `root`, without a leading `./`."""
     return name if root in ("", ".") else f"{root}/{name}"
 
 
-def names(files: Files, root: str) -> frozenset[str]:
-    """Names of the files directly in `root`."""
+def list_file_names(files: RepoFiles, root: str) -> frozenset[str]:
+    """Return the names of the files directly in `root`."""
     return frozenset(basename(path) for path in files.paths(root, 1))
 
 
-def read_toml(files: Files, path: str, *, own: bool = False) -> dict[str, Any]:
-    return _read(files, path, _parse_toml, own=own) or {}
+def read_toml(files: RepoFiles, path: str, *, strict: bool = False) -> dict[str, Any]:
+    """Return the parsed TOML file, or an empty dict if it is missing or invalid.
+
+    Raises:
+        InvalidComponent: The file is invalid and `strict` is set.
+    """
+    return _read_manifest(files, path, _parse_toml, strict=strict) or {}
 
 
-def read_json(files: Files, path: str, *, own: bool = False) -> dict[str, Any]:
-    """The object in the file, JSON5 where its name says so; anything else at the top level is broken."""
-    return _read(files, path, jsonc.loads if path.endswith(_LOOSE) else _parse_json, own=own) or {}
+def read_json(files: RepoFiles, path: str, *, strict: bool = False) -> dict[str, Any]:
+    """Return the top-level object of a JSON, JSONC or JSON5 file, or an empty dict if it is missing or invalid.
+
+    Raises:
+        InvalidComponent: The file is invalid or not an object, and `strict` is set.
+    """
+    return (
+        _read_manifest(
+            files, path, jsonc.parse_jsonc if path.endswith(_COMMENTED_JSON_SUFFIXES) else _parse_json, strict=strict
+        )
+        or {}
+    )
 
 
-def read_xml(files: Files, path: str, *, own: bool = False) -> ElementTree.Element | None:
-    """The root element. Document types are refused: entities could expand without end or read other files."""
-    return _read(files, path, _parse_xml, own=own)
+def read_xml(files: RepoFiles, path: str, *, strict: bool = False) -> ElementTree.Element | None:
+    """Return the root element of an XML file, or None if it is missing or invalid.
+
+    A document type declaration makes the file invalid, because entities can expand without limit or read other files.
+
+    Raises:
+        InvalidComponent: The file is invalid and `strict` is set.
+    """
+    return _read_manifest(files, path, _parse_xml, strict=strict)
 
 
-def line_of(text: str | None, needle: str) -> int | None:
-    """The first line (from 1) that contains `needle`."""
-    found = (text or "").find(needle)
-    return None if found < 0 else (text or "").count("\n", 0, found) + 1
+def find_line(text: str | None, substring: str) -> int | None:
+    """Return the 1-based number of the first line that contains `substring`, or None."""
+    found = (text or "").find(substring)
+    return None if found < 0 else line_at(text or "", found)
 
 
-def sources(files: Files, root: str, suffixes: tuple[str, ...], borders: Iterable[str]) -> list[str]:
-    """Source files of the program in `root`, the nearest first: no tests, and nothing below a folder that has a
-    manifest of its own (a file named in `borders`)."""
-    foreign = {dirname(path) for path in files.named(borders, root)} - {"" if root == "." else root}
-    near = nearest(files.ending(suffixes, root))
-    found = list(islice((path for path in near if _belongs(path, root, foreign)), SOURCE_LIMIT))
-    files.read_ahead(found)
+def line_at(text: str, offset: int) -> int:
+    """Return the 1-based number of the line that contains the character at `offset`."""
+    return text.count("\n", 0, offset) + 1
+
+
+def list_source_files(
+    files: RepoFiles, root: str, suffixes: tuple[str, ...], manifest_names: Iterable[str]
+) -> list[str]:
+    """Return and prefetch up to `MAX_SOURCE_FILES` source files below `root`, shallowest first.
+
+    Tests are excluded, and so are subdirectories that contain one of `manifest_names`, which are separate projects.
+    """
+    nested_projects = {dirname(path) for path in files.find_by_name(manifest_names, root)} - {
+        "" if root == "." else root
+    }
+    candidates = sort_by_depth(files.find_by_suffix(suffixes, root))
+    found = list(
+        islice((path for path in candidates if _is_project_source(path, root, nested_projects)), MAX_SOURCE_FILES)
+    )
+    files.prefetch(found)
     return found
 
 
-def matches(expression: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
-    """The first matches; a file with more of them than this is not what it seems."""
-    return islice(expression.finditer(text), MATCH_LIMIT) if may_match(expression, text) else iter(())
+def find_matches(pattern: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
+    """Return the first `MAX_MATCHES` matches; a file with more is unlikely to be ordinary source code."""
+    return islice(pattern.finditer(text), MAX_MATCHES)
 
 
-def shows(expression: re.Pattern[str], text: str) -> bool:
-    """Whether there is a match."""
-    return may_match(expression, text) and expression.search(text) is not None
+def has_match(pattern: re.Pattern[str], text: str) -> bool:
+    """Return whether the pattern matches anywhere in the text."""
+    return pattern.search(text) is not None
 
 
-def strings(value: Any) -> list[str]:
-    """The texts of a list that may hold anything."""
+def get_string_list(value: Any) -> list[str]:
+    """Return the string items of an untrusted value, or an empty list if it is not a list."""
     return [item for item in value if isinstance(item, str)] if isinstance(value, list) else []
 
 
-def table(value: Any, *keys: str) -> dict[str, Any]:
-    """The mapping at `keys` below `value`, empty when something else is there."""
+def get_mapping(value: Any, *keys: str) -> dict[str, Any]:
+    """Return the mapping at the key path `keys`, or an empty dict if it is missing or has another type."""
     for key in keys:
         value = value.get(key) if isinstance(value, dict) else None
     return value if isinstance(value, dict) else {}
 
 
-def text_at(value: Any, *keys: str) -> str | None:
-    """The text at `keys` below `value`."""
-    found = table(value, *keys[:-1]).get(keys[-1])
+def get_string(value: Any, *keys: str) -> str | None:
+    """Return the string at the key path `keys`, or None if it is missing or has another type."""
+    found = get_mapping(value, *keys[:-1]).get(keys[-1])
     return found if isinstance(found, str) else None
 
 
-def _read(files: Files, path: str, parse: Callable[[str], Parsed], *, own: bool) -> Parsed | None:
-    """Parsed once, however many ask: a workspace's manifest is everybody's. Nobody changes what it says."""
+def _read_manifest(files: RepoFiles, path: str, parse: Callable[[str], Parsed], *, strict: bool) -> Parsed | None:
+    """Parse a manifest once; all members of a workspace share the cached value, so callers must not modify it."""
     text = files.text(path)
     if text is None:
         return None
-    value = files.once(f"manifest {path}", lambda: _parsed(text, parse))
+    value = files.memoize(f"manifest {path}", lambda: _try_parse(text, parse))
     if not isinstance(value, Exception):
         return value
-    if own and not _TEMPLATE.search(text):
-        raise _broken(path, str(value)) from value
+    if strict and not _TEMPLATE.search(text):
+        raise _invalid_manifest_error(path, str(value)) from value
     return None
 
 
-def _parsed(text: str, parse: Callable[[str], Parsed]) -> Parsed | Exception:
+def _try_parse(text: str, parse: Callable[[str], Parsed]) -> Parsed | Exception:
     try:
-        if len(text) > MANIFEST_LIMIT:
-            raise ValueError(f"longer than {MANIFEST_LIMIT} characters")
+        if len(text) > MAX_MANIFEST_CHARS:
+            raise ValueError(f"longer than {MAX_MANIFEST_CHARS} characters")
         return parse(text)
     except (ElementTree.ParseError, ValueError, RecursionError) as error:
         return error
 
 
-def _broken(path: str, problem: str) -> InvalidComponent:
-    """All parsers end their message with the place."""
-    found = _PLACE.search(problem)
+def _invalid_manifest_error(path: str, problem: str) -> InvalidComponent:
+    """Build the error for an invalid manifest. Every parser ends its message with the position."""
+    found = _ERROR_POSITION.search(problem)
     return InvalidComponent(
-        f"{basename(path)} can't be read: {problem[: found.start() if found else None][:200]}",
+        f"{basename(path)} can't be parsed: {problem[: found.start() if found else None][:200].rstrip('.')}.",
         where=f"{path}:{found[1]}" if found else path,
-        hint="mend it there: it says what the program is and needs",
+        hint="Fix the file. The service and its dependencies are detected from it.",
     )
 
 
 _TEMPLATE = re.compile(r"\{\{|\{%|<%")
-"""Of what a generator makes manifests from."""
+"""Template syntax: the file is input to a project generator, not a real manifest."""
 
-_PLACE = re.compile(r"[:,]? \(?(?:at )?line (\d+)")
+_ERROR_POSITION = re.compile(r"[:,]? \(?(?:at )?line (\d+)")
 
 
 def _parse_json(text: str) -> dict[str, Any]:
     value = json.loads(text)
     if not isinstance(value, dict):
-        raise ValueError("not a mapping")
+        raise ValueError("the top-level value is not an object")
     return value
 
 
 def _parse_toml(text: str) -> dict[str, Any]:
     if any(
-        line.count(".") > DOTS_LIMIT and _QUOTED.sub("", line).count(".") > DOTS_LIMIT for line in text.splitlines()
+        line.count(".") > MAX_TOML_KEY_DOTS and _QUOTED.sub("", line).count(".") > MAX_TOML_KEY_DOTS
+        for line in text.splitlines()
     ):
-        raise ValueError(f"a key of more than {DOTS_LIMIT} parts")
+        raise ValueError(f"a key has more than {MAX_TOML_KEY_DOTS} parts")
     return tomllib.loads(text)
 
 
 def _parse_xml(text: str) -> ElementTree.Element:
     if "<!DOCTYPE" in text or "<!ENTITY" in text:
-        raise ValueError("document types are not allowed")
+        raise ValueError("document type declarations are not allowed")
     return ElementTree.fromstring(text)
 
 
-_PACKAGES = "src/main/"
+_JVM_SOURCE_ROOT = "src/main/"
 
 
-def _belongs(path: str, root: str, foreign: set[str]) -> bool:
+def _is_project_source(path: str, root: str, nested_projects: set[str]) -> bool:
     if _TEST_FILE.search(basename(path)):
         return False
-    folder, top = dirname(path), "" if root == "." else root
-    if _PACKAGES in f"{folder}/":  # below it, folders are named as the author's domain and project are
-        folder = folder[: f"{folder}/".index(_PACKAGES)]
-    while folder != top and folder:
-        if folder in foreign or basename(folder).lower() in _TEST_FOLDERS:
+    directory, top = dirname(path), "" if root == "." else root
+    if (
+        _JVM_SOURCE_ROOT in f"{directory}/"
+    ):  # Directories below it are Java package names, which may be `test` or `examples`.
+        directory = directory[: f"{directory}/".index(_JVM_SOURCE_ROOT)]
+    while directory != top and directory:
+        if directory in nested_projects or basename(directory).lower() in _TEST_DIRS:
             return False
-        folder = dirname(folder)
+        directory = dirname(directory)
     return True

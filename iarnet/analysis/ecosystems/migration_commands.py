@@ -1,7 +1,7 @@
-"""The tables of a database that has just been made: what people do by hand before a program's first start.
+"""Commands that run database migrations, which a developer would run by hand before the first start.
 
-It comes before each start of a program that is built here, unless a command of the repository does it. Where nothing
-is left to do these tools do nothing, and one that fails keeps no program from its own start.
+The migration runs before every start of a service whose Dockerfile is generated, unless the repository already runs
+migrations itself. The tools are idempotent, and a failed migration doesn't prevent the service from starting.
 """
 
 import re
@@ -9,129 +9,148 @@ import shlex
 from collections.abc import Collection, Iterator
 from posixpath import dirname, relpath
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.manifests import join, table, text_at
-from iarnet.analysis.ecosystems.node.libraries import libraries
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.manifests import get_mapping, get_string, join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
+from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
 
-_DONE = re.compile(
+_MIGRATION_COMMAND = re.compile(
     r"^[^#\n]*(?:migrat|\bdb[: ](?:push|upgrade|prepare|sync)|drizzle-kit push|alembic\b)", re.MULTILINE
 )
-_HOOKS = ("prestart", "start", "postinstall", "heroku-postbuild")
-_PRESTART = ("prestart.sh", "scripts/prestart.sh")
-_MODULE = re.compile(r"\b([A-Za-z_][\w.]*):[A-Za-z_]\w*(?:\(\))?(?=\s|$)")
+_LIFECYCLE_SCRIPTS = ("prestart", "start", "postinstall", "heroku-postbuild")
+_PRESTART_SCRIPTS = ("prestart.sh", "scripts/prestart.sh")
+_APP_OBJECT = re.compile(r"\b([A-Za-z_][\w.]*):[A-Za-z_]\w*(?:\(\))?(?=\s|$)")
 
 
-def before(start: str, step: str, elsewhere: str) -> str:
-    """`elsewhere`: what else the repository has run."""
-    return f"{step}; {start}" if step and not makes_tables(start) and not makes_tables(elsewhere) else start
+def prepend_migration(start: str, step: str, other_commands: str) -> str:
+    """Return the start command with the migration `step` in front of it.
+
+    The command is unchanged if there is no step, or if it or `other_commands` (the Procfile) already runs migrations.
+    """
+    return (
+        f"{step}; {start}" if step and not runs_migrations(start) and not runs_migrations(other_commands) else start
+    )
 
 
-def makes_tables(command: str) -> bool:
-    return _DONE.search(command) is not None
+def runs_migrations(command: str) -> bool:
+    """Return whether a command or script runs database migrations outside a comment."""
+    return _MIGRATION_COMMAND.search(command) is not None
 
 
-def released(files: Files, root: str) -> str:
-    return files.text(join(root, "Procfile")) or ""
+def read_procfile_text(files: RepoFiles, root: str) -> str:
+    """Return the text of the Procfile, whose `release` process may run migrations, or an empty string."""
+    return files.text(join_path(root, "Procfile")) or ""
 
 
-def of_node(files: Files, project: NodeProject) -> str:
-    """The command, or nothing."""
-    root, known = project.home, project.everything
-    if any(_DONE.search(project.scripts.get(name, "")) for name in _HOOKS):
+def node_migration_command(files: RepoFiles, project: NodeProject) -> str:
+    """Return the migration command for Prisma, Knex, Sequelize or Drizzle, or an empty string."""
+    root, dependencies = project.working_dir, project.all_dependencies
+    if any(_MIGRATION_COMMAND.search(project.scripts.get(name, "")) for name in _LIFECYCLE_SCRIPTS):
         return ""
-    if "prisma" in known:
-        named = text_at(table(project.package, "prisma"), "schema")
-        usual = (named, "prisma/schema.prisma", "schema.prisma")
-        schema = next((path for path in usual if path and files.exists(join(root, path))), "")
-        migrations = files.paths(join(root, join(dirname(schema), "migrations")))
+    if "prisma" in dependencies:
+        configured = get_string(get_mapping(project.package, "prisma"), "schema")
+        candidates = (configured, "prisma/schema.prisma", "schema.prisma")
+        schema = next((path for path in candidates if path and files.exists(join_path(root, path))), "")
+        migrations = files.paths(join_path(root, join_path(dirname(schema), "migrations")))
         return ("prisma migrate deploy" if migrations else "prisma db push") if schema else ""
-    if schema := _neighbours_schema(files, project):
+    if schema := _workspace_library_command(files, project):
         return schema
-    if "knex" in known and any(files.exists(join(root, f"knexfile.{kind}")) for kind in ("js", "cjs", "mjs")):
+    if "knex" in dependencies and any(
+        files.exists(join_path(root, f"knexfile.{kind}")) for kind in ("js", "cjs", "mjs")
+    ):
         return "knex migrate:latest"
-    if "sequelize-cli" in known and files.paths(join(root, "migrations"), 1):
+    if "sequelize-cli" in dependencies and files.paths(join_path(root, "migrations"), 1):
         return "sequelize db:migrate"
-    return _by_drizzle(files, root) if "drizzle-kit" in known else ""
+    return _drizzle_command(files, root) if "drizzle-kit" in dependencies else ""
 
 
-def _by_drizzle(files: Files, root: str) -> str:
-    if not any(files.exists(join(root, f"drizzle.config.{kind}")) for kind in _DRIZZLE):
+def _drizzle_command(files: RepoFiles, root: str) -> str:
+    if not any(files.exists(join_path(root, f"drizzle.config.{kind}")) for kind in _DRIZZLE_CONFIG_SUFFIXES):
         return ""
-    return "drizzle-kit migrate" if files.named(("_journal.json",), root) else "drizzle-kit push"
+    return "drizzle-kit migrate" if files.find_by_name(("_journal.json",), root) else "drizzle-kit push"
 
 
-_DRIZZLE = ("ts", "js", "mts", "mjs", "cjs", "json")
+_DRIZZLE_CONFIG_SUFFIXES = ("ts", "js", "mts", "mjs", "cjs", "json")
 
 
-def _neighbours_schema(files: Files, project: NodeProject) -> str:
-    """In the library of the workspace that the program reaches its database by. Its tools are there."""
-    if project.home == project.context:
+def _workspace_library_command(files: RepoFiles, project: NodeProject) -> str:
+    """Return the migration command of the workspace library that owns the schema and its tools."""
+    if project.working_dir == project.context:
         return ""
-    for library in libraries(files, project.context, project.root):
-        command = _by_drizzle(files, library)
-        if files.exists(join(library, "prisma/schema.prisma")):
-            migrated = files.paths(join(library, "prisma/migrations"))
+    for library in find_workspace_libraries(files, project.context, project.root):
+        command = _drizzle_command(files, library)
+        if files.exists(join_path(library, "prisma/schema.prisma")):
+            migrated = files.paths(join_path(library, "prisma/migrations"))
             command = "prisma migrate deploy" if migrated else "prisma db push"
         if command:
             return f"env -C {relpath(library, project.root)} npx {command}"
     return ""
 
 
-def put_off(project: NodeProject, build: str | None) -> Iterator[str]:
-    """Commands that take the steps which make tables out of a build's scripts: no database answers while an image is
-    made."""
+def strip_build_migrations(project: NodeProject, build: str | None) -> Iterator[str]:
+    """Yield commands that remove migration steps from the build scripts, as no database is reachable in a build."""
     for name in (f"pre{build}", build, f"post{build}") if build else ():
         text = project.scripts.get(name, "")
-        if makes_tables(text):
-            yield f"npm pkg set {shlex.quote(f'scripts.{name}={_without_tables(text)}')}"
+        if runs_migrations(text):
+            yield f"npm pkg set {shlex.quote(f'scripts.{name}={_without_migrations(text)}')}"
 
 
-def _without_tables(script: str) -> str:
-    steps = [_LISTED.sub("", step) if _LISTING.match(step) else step for step in re.split(r"\s*&&\s*", script)]
-    left = " && ".join(step for step in steps if not makes_tables(step))
-    return " ".join(left.split()) or "true"  # in one line, as a Dockerfile wants it
+def _without_migrations(script: str) -> str:
+    steps = [
+        _MIGRATION_ARGUMENT.sub("", step) if _SCRIPT_RUNNER.match(step) else step
+        for step in re.split(r"\s*&&\s*", script)
+    ]
+    remaining = " && ".join(step for step in steps if not runs_migrations(step))
+    return " ".join(remaining.split()) or "true"  # A Dockerfile instruction must be one line.
 
 
-_LISTING = re.compile(r"\s*(?:run-s|npm-run-all)\b")
-_LISTED = re.compile(r"\s(?=\S*(?:migrat|db:(?:push|sync)))\S+")
-"""`run-s db:migrate build:next`."""
+_SCRIPT_RUNNER = re.compile(r"\s*(?:run-s|npm-run-all)\b")
+_MIGRATION_ARGUMENT = re.compile(r"\s(?=\S*(?:migrat|db:(?:push|sync)))\S+")
+"""A migration script among the arguments of a script runner: `run-s db:migrate build:next`."""
 
 
-def of_python(files: Files, root: str, dependencies: Collection[str], start: str) -> str:
-    """The command, or nothing. `start`: names the application as servers do, `shop.web:app`."""
-    served = _MODULE.search(start)
-    if "flask-migrate" in dependencies and files.paths(join(root, "migrations"), 1) and served:
-        return f"flask --app {served[0]} db upgrade"
-    if "alembic" in dependencies and files.exists(join(root, "alembic.ini")):
-        # Such a script makes the first user, too. An image may lack it.
-        script = next((path for path in _PRESTART if makes_tables(files.text(join(root, path)) or "")), "")
+def python_migration_command(files: RepoFiles, root: str, dependencies: Collection[str], start: str) -> str:
+    """Return the migration command for Flask-Migrate or Alembic, or an empty string.
+
+    Flask needs the application object, which is taken from `start` in WSGI notation (`shop.web:app`).
+    """
+    app_object = _APP_OBJECT.search(start)
+    if "flask-migrate" in dependencies and files.paths(join_path(root, "migrations"), 1) and app_object:
+        return f"flask --app {app_object[0]} db upgrade"
+    if "alembic" in dependencies and files.exists(join_path(root, "alembic.ini")):
+        # A prestart script also creates the first user, but the image may not contain it.
+        script = next(
+            (path for path in _PRESTART_SCRIPTS if runs_migrations(files.text(join_path(root, path)) or "")), ""
+        )
         return f"bash {script} || alembic upgrade head" if script else "alembic upgrade head"
     return ""
 
 
-def of_php(files: Files, root: str, dependencies: Collection[str]) -> str:
-    """The command, or nothing."""
-    if makes_tables(released(files, root)):
+def php_migration_command(files: RepoFiles, root: str, dependencies: Collection[str]) -> str:
+    """Return the migration command for Laravel or Doctrine, or an empty string."""
+    if runs_migrations(read_procfile_text(files, root)):
         return ""
-    if files.exists(join(root, "artisan")) and files.paths(join(root, "database/migrations"), 1):
+    if files.exists(join_path(root, "artisan")) and files.paths(join_path(root, "database/migrations"), 1):
         return "php artisan migrate --force"
-    if "doctrine/doctrine-migrations-bundle" in dependencies and files.paths(join(root, "migrations"), 1):
+    if "doctrine/doctrine-migrations-bundle" in dependencies and files.paths(join_path(root, "migrations"), 1):
         return "php bin/console doctrine:migrations:migrate --no-interaction"
     return ""
 
 
-def of_rails(files: Files, root: str) -> str:
-    """The command, or nothing."""
-    known = any(files.exists(join(root, f"db/{name}")) for name in ("schema.rb", "structure.sql"))
-    return "bundle exec rails db:prepare" if known or files.paths(join(root, "db/migrate"), 1) else ""
+def rails_migration_command(files: RepoFiles, root: str) -> str:
+    """Return the command that prepares the Rails database, or an empty string without schema or migrations."""
+    has_schema = any(files.exists(join_path(root, f"db/{name}")) for name in ("schema.rb", "structure.sql"))
+    return "bundle exec rails db:prepare" if has_schema or files.paths(join_path(root, "db/migrate"), 1) else ""
 
 
-def of_elixir(files: Files, root: str, app: str) -> str:
-    """The command, or nothing: a release has no Mix (https://hexdocs.pm/ecto_sql/Ecto.Migrator.html)."""
+def elixir_migration_command(files: RepoFiles, root: str, app: str) -> str:
+    """Return the command that runs Ecto migrations, or an empty string.
+
+    A release has no Mix, so it calls the migrator directly (https://hexdocs.pm/ecto_sql/Ecto.Migrator.html).
+    """
     repository = r"^\s{0,9}defmodule\s{1,9}([\w.]{0,100}Repo)\s{1,9}do"
-    found = next(iter(files.grep(repository, join(root, "lib"), (".ex",))), None)
-    if found is None or not files.paths(join(root, "priv/repo/migrations"), 1):
+    found = next(iter(files.grep(repository, join_path(root, "lib"), (".ex",))), None)
+    if found is None or not files.paths(join_path(root, "priv/repo/migrations"), 1):
         return ""
     up = f"Ecto.Migrator.with_repo({found.groups[0]}, &Ecto.Migrator.run(&1, :up, all: true))"
     return f"./bin/{app} eval 'Application.load(:{app}); {up}'"

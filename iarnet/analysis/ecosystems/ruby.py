@@ -1,27 +1,33 @@
-"""Ruby with Bundler: Rails, Sinatra and whatever else Rack serves; Sidekiq, scripts."""
+"""Detector for Ruby projects: Rails, Sinatra, other Rack applications, Sidekiq and scripts."""
 
 import re
 from dataclasses import replace
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.ruby import RubyBuild, ruby_recipe
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles.ruby import RubyBuild, generate_ruby_dockerfile
 from iarnet.analysis.ecosystems import migration_commands
-from iarnet.analysis.ecosystems.manifests import join, line_of, matches, names
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.source_patterns import Code, Signs, read_signs
-from iarnet.analysis.ecosystems.versions import NUMBER, asked, minor
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import find_line, find_matches, join_path, line_at, list_file_names
+from iarnet.analysis.ecosystems.profile_builder import (
+    FrameworkSpec,
+    ServiceOutline,
+    build_library_profile,
+    build_profile,
+    match_framework,
+)
+from iarnet.analysis.ecosystems.source_patterns import ScannedSources, SourcePatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import VERSION_NUMBER, find_pinned_version, to_major_minor
 
 DEFAULT_VERSION = "3.3"
 FRAMEWORKS = (
-    Framework("rails", ("rails", "railties"), 3000, pages=True),
-    Framework("hanami", ("hanami",), 2300, pages=True),
-    Framework("sinatra", ("sinatra",), 4567),
-    Framework("grape", ("grape",), 9292),
-    Framework("roda", ("roda",), 9292),
-    Framework("sidekiq", ("sidekiq",), None),
+    FrameworkSpec("rails", ("rails", "railties"), 3000, serves_html=True),
+    FrameworkSpec("hanami", ("hanami",), 2300, serves_html=True),
+    FrameworkSpec("sinatra", ("sinatra",), 4567),
+    FrameworkSpec("grape", ("grape",), 9292),
+    FrameworkSpec("roda", ("roda",), 9292),
+    FrameworkSpec("sidekiq", ("sidekiq",), None),
 )
-SIGNS = Signs(
+SOURCE_PATTERNS = SourcePatterns(
     (".rb", ".ru"),
     re.compile(
         r"\bENV(?:\.fetch\(|\[)\s{0,20}[\"'](?P<name>[A-Z][A-Z0-9_]{0,80})[\"']"
@@ -31,94 +37,102 @@ SIGNS = Signs(
         r"(?:\bset\s{1,20}:port,|:Port\s{0,20}=>|\bPort:|TCPServer\.new\(?|^\s{0,20}port\s)(?P<at>[^\n]{1,120})", re.M
     ),
     route=re.compile(r"^\s{0,20}get\s{0,20}\(?\s{0,20}[\"'](?P<path>/?[\w/-]{1,60})[\"']", re.M),
-    pages=re.compile(r"\berb\s{1,20}:|\bhaml\s{1,20}:|<html|text/html", re.I),
-    waits=re.compile(r"^\s{0,20}loop\s{1,20}(?:do|\{)|\.subscribe\(", re.M),
+    html=re.compile(r"\berb\s{1,20}:|\bhaml\s{1,20}:|<html|text/html", re.I),
+    long_running=re.compile(r"^\s{0,20}loop\s{1,20}(?:do|\{)|\.subscribe\(", re.M),
 )
 _GEM = re.compile(r"^\s{0,20}gem\s{0,20}\(?\s{0,20}[\"']([\w./-]{1,80})[\"']", re.MULTILINE)
-_BESIDE = re.compile(
+_READS_OTHER_FILES = re.compile(
     r"^[^#\n]{0,200}(?:\bpath\b|\bgemspec\b|eval_gemfile|\bFile\.|__dir__|require_relative)", re.MULTILINE
 )
-"""What reads further files of the repository."""
-_RUBY = re.compile(r"^\s{0,20}ruby\s{0,20}\(?\s{0,20}[\"'][^\d\n]{0,5}([\d.]{1,12})", re.MULTILINE)
-_ENTRIES = ("app.rb", "main.rb", "server.rb", "application.rb", "bot.rb", "worker.rb", "index.rb")
+"""A Gemfile line that reads other files of the repository."""
+_RUBY_DIRECTIVE = re.compile(r"^\s{0,20}ruby\s{0,20}\(?\s{0,20}[\"'][^\d\n]{0,5}([\d.]{1,12})", re.MULTILINE)
+_ENTRY_FILES = ("app.rb", "main.rb", "server.rb", "application.rb", "bot.rb", "worker.rb", "index.rb")
 
 
-class Ruby:
+class RubyDetector:
+    """Detects Ruby projects."""
+
     name = "ruby"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        present = names(files, root)
-        entry = next((name for name in _ENTRIES if name in present), None)
-        bundled = "Gemfile" in present
-        if not (bundled or entry or ("config.ru" in present)):
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile for a Gemfile, a `config.ru` or a conventional entry file, or None."""
+        file_names = list_file_names(files, root)
+        entry = next((name for name in _ENTRY_FILES if name in file_names), None)
+        bundled = "Gemfile" in file_names
+        if not (bundled or entry or ("config.ru" in file_names)):
             return None
-        notes = Notes()
-        manifest = join(root, "Gemfile" if bundled else entry or "config.ru")
-        dependencies = _gems(files, manifest) if bundled else {}
-        code = read_signs(files, root, SIGNS, ("Gemfile",))
-        framework = chosen(FRAMEWORKS, dependencies) or (FRAMEWORKS[2] if "sinatra" in _required(code) else None)
-        found = _start(present, framework, entry, bundled=bundled)
-        if found is None and start is None:
-            return library(root, "ruby", dependencies, notes) if bundled else None
-        command, file = (start, manifest) if start else found or ("", manifest)
+        evidence = EvidenceCollector()
+        manifest = join_path(root, "Gemfile" if bundled else entry or "config.ru")
+        dependencies = _read_gems(files, manifest) if bundled else {}
+        code = scan_sources(files, root, SOURCE_PATTERNS, ("Gemfile",))
+        framework = match_framework(FRAMEWORKS, dependencies) or (
+            FRAMEWORKS[2] if "sinatra" in _required_libraries(code) else None
+        )
+        default_start = _default_start_command(file_names, framework, entry, bundled=bundled)
+        if default_start is None and start is None:
+            return build_library_profile(root, "ruby", dependencies, evidence) if bundled else None
+        command, file = (start, manifest) if start else default_start or ("", manifest)
         if framework and framework.name == "rails":
-            code.seen.read("SECRET_KEY_BASE", manifest, dependencies.get("rails") or 1)
-        outline = Outline(
+            code.facts.record_env("SECRET_KEY_BASE", manifest, dependencies.get("rails") or 1)
+        outline = ServiceOutline(
             root,
             "ruby",
             manifest,
             command,
             framework=framework,
-            file=file if start else join(root, file),
-            seen=code.seen,
+            file=file if start else join_path(root, file),
+            facts=code.facts,
             dependencies=dependencies,
-            waits=code.waits,
+            long_running=code.long_running,
         )
-        version = ruby_version(files, root, notes)
-        step = migration_commands.of_rails(files, root) if _SERVERS.search(command) else ""
-        prepared = migration_commands.before(command, step, migration_commands.released(files, root))
-        gems, needed = frozenset(dependencies), _manifests(files, root, present)
-        build = RubyBuild(version, prepared, present, gems, needed, _assets(files, root))
+        version = detect_ruby_version(files, root, evidence)
+        step = migration_commands.rails_migration_command(files, root) if _SERVER_COMMAND.search(command) else ""
+        full_command = migration_commands.prepend_migration(
+            command, step, migration_commands.read_procfile_text(files, root)
+        )
+        gems, install_files = frozenset(dependencies), _install_files(files, root, file_names)
+        build = RubyBuild(version, full_command, file_names, gems, install_files, _has_assets(files, root))
         outline = replace(
             outline,
-            recipe=lambda port, env: ruby_recipe(replace(build, port=port, env=env)),
-            workers=() if start else _workers(outline, build),
+            render_dockerfile=lambda port, env: generate_ruby_dockerfile(replace(build, port=port, env=env)),
+            workers=() if start else _sidekiq_workers(outline, build),
         )
-        return profile(outline, notes)
+        return build_profile(outline, evidence)
 
 
-_SERVERS = re.compile(r"\b(?:rails s(?:erver)?|puma|rackup|unicorn|thin|passenger|falcon)\b")
+_SERVER_COMMAND = re.compile(r"\b(?:rails s(?:erver)?|puma|rackup|unicorn|thin|passenger|falcon)\b")
 
 
-def _manifests(files: Files, root: str, present: frozenset[str]) -> tuple[str, ...]:
-    text = files.text(join(root, "Gemfile")) if "Gemfile" in present else None
-    if text is None or _BESIDE.search(text[:200_000]):
+def _install_files(files: RepoFiles, root: str, file_names: frozenset[str]) -> tuple[str, ...]:
+    """Return the files that suffice to install the gems; none if the Gemfile needs the whole source tree."""
+    text = files.text(join_path(root, "Gemfile")) if "Gemfile" in file_names else None
+    if text is None or _READS_OTHER_FILES.search(text[:200_000]):
         return ()
-    return tuple(n for n in ("Gemfile", "Gemfile.lock", ".ruby-version", ".tool-versions") if n in present)
+    return tuple(n for n in ("Gemfile", "Gemfile.lock", ".ruby-version", ".tool-versions") if n in file_names)
 
 
-def _gems(files: Files, manifest: str) -> dict[str, int | None]:
+def _read_gems(files: RepoFiles, manifest: str) -> dict[str, int | None]:
     text = (files.text(manifest) or "")[:200_000]
-    return {found[1]: text.count("\n", 0, found.start(1)) + 1 for found in matches(_GEM, text)}
+    return {found[1]: line_at(text, found.start(1)) for found in find_matches(_GEM, text)}
 
 
-def _required(code: Code) -> str:
+def _required_libraries(code: ScannedSources) -> str:
     return " ".join(
         re.findall(r"require\s{0,20}\(?\s{0,20}[\"']([\w/-]{1,60})", "".join(list(code.texts.values())[:20]))
     )
 
 
-def _start(
-    present: frozenset[str], framework: Framework | None, entry: str | None, *, bundled: bool
+def _default_start_command(
+    file_names: frozenset[str], framework: FrameworkSpec | None, entry: str | None, *, bundled: bool
 ) -> tuple[str, str] | None:
-    """The command, and the file that says so."""
+    """Return the default start command and the file that it is derived from."""
     prefix = "bundle exec " if bundled else ""
     if framework and framework.name == "rails":
         return (
             "bundle exec rails server -b 0.0.0.0 -p ${PORT:-3000}",
-            "config.ru" if "config.ru" in present else "Gemfile",
+            "config.ru" if "config.ru" in file_names else "Gemfile",
         )
-    if "config.ru" in present:
+    if "config.ru" in file_names:
         return (
             f"{prefix}rackup config.ru -o 0.0.0.0 -p ${{PORT:-3000}}",
             "config.ru",
@@ -130,29 +144,34 @@ def _start(
     return ("bundle exec sidekiq", "Gemfile") if framework and framework.name == "sidekiq" else None
 
 
-def _workers(outline: Outline, build: RubyBuild) -> tuple[Profile, ...]:
-    """Sidekiq beside a server of the same folder."""
+def _sidekiq_workers(outline: ServiceOutline, build: RubyBuild) -> tuple[ProjectProfile, ...]:
+    """Return a Sidekiq worker to run alongside the web server, if the project depends on Sidekiq."""
     start = "bundle exec sidekiq"
     if "sidekiq" not in outline.dependencies or outline.start == start:
         return ()
-    recipe = ruby_recipe(replace(build, start=start))
-    worker = replace(outline, start=start, framework=FRAMEWORKS[-1], kind="worker", recipe=lambda port, env: recipe)
-    return (profile(worker, Notes()),)
+    dockerfile = generate_ruby_dockerfile(replace(build, start=start))
+    worker = replace(
+        outline, start=start, framework=FRAMEWORKS[-1], kind="worker", render_dockerfile=lambda port, env: dockerfile
+    )
+    return (build_profile(worker, EvidenceCollector()),)
 
 
-def ruby_version(files: Files, root: str, notes: Notes) -> str:
-    """`.ruby-version`, the Gemfile, the lock file."""
-    if wish := asked(files, root, "ruby", (".ruby-version",), notes):
-        return minor(wish)
-    for name, expression in (("Gemfile", _RUBY), ("Gemfile.lock", re.compile(r"^\s{1,9}ruby ([\d.]{1,12})", re.M))):
-        path = join(root, name)
-        found = expression.search((files.text(path) or "")[:200_000])
-        number = NUMBER.search(found[1]) if found else None
+def detect_ruby_version(files: RepoFiles, root: str, evidence: EvidenceCollector) -> str:
+    """Return the Ruby `major.minor` version from the version files, the Gemfile or its lock file."""
+    if requested := find_pinned_version(files, root, "ruby", (".ruby-version",), evidence):
+        return to_major_minor(requested)
+    for name, pattern in (
+        ("Gemfile", _RUBY_DIRECTIVE),
+        ("Gemfile.lock", re.compile(r"^\s{1,9}ruby ([\d.]{1,12})", re.M)),
+    ):
+        path = join_path(root, name)
+        found = pattern.search((files.text(path) or "")[:200_000])
+        number = VERSION_NUMBER.search(found[1]) if found else None
         if found and number:
-            notes.clue("version", number[1], path, line_of(files.text(path), found[0].strip()))
-            return minor(number[1])
+            evidence.add("version", number[1], path, find_line(files.text(path), found[0].strip()))
+            return to_major_minor(number[1])
     return DEFAULT_VERSION
 
 
-def _assets(files: Files, root: str) -> bool:
-    return bool(files.paths(join(root, "app/assets"), 3) or files.paths(join(root, "app/javascript"), 3))
+def _has_assets(files: RepoFiles, root: str) -> bool:
+    return bool(files.paths(join_path(root, "app/assets"), 3) or files.paths(join_path(root, "app/javascript"), 3))

@@ -1,45 +1,60 @@
-"""Rust with Cargo: packages and workspaces; Axum, Actix, Rocket, Warp, Tonic and others."""
+"""Detector for Cargo packages and workspaces, including Axum, Actix, Rocket, Warp and Tonic."""
 
 import re
 from dataclasses import dataclass
 from posixpath import basename, dirname, normpath
 from typing import Any
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.rust import RustBuild, rust_recipe
-from iarnet.analysis.ecosystems import commands
-from iarnet.analysis.ecosystems.configured import configured
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_toml, strings, table, text_at
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
-from iarnet.analysis.ecosystems.versions import asked, minor
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles.rust import RustBuild, generate_rust_dockerfile
+from iarnet.analysis.ecosystems import start_commands
+from iarnet.analysis.ecosystems.config_file_ports import find_configured_listener
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import (
+    find_line,
+    get_mapping,
+    get_string,
+    get_string_list,
+    join_path,
+    line_at,
+    list_file_names,
+    read_toml,
+)
+from iarnet.analysis.ecosystems.profile_builder import (
+    FrameworkSpec,
+    ServiceOutline,
+    build_library_profile,
+    build_profile,
+    match_framework,
+)
+from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_version, to_major_minor
 
 FRAMEWORKS = (
-    Framework("rocket", ("rocket",), 8000, honours=(("ROCKET_ADDRESS", "0.0.0.0"), ("ROCKET_PORT", "{port}"))),
-    Framework("actix", ("actix-web",)),
-    Framework("loco", ("loco-rs",), 5150),
-    Framework("axum", ("axum",), 3000),
-    Framework("warp", ("warp",), 3030),
-    Framework("poem", ("poem",), 3000),
-    Framework("salvo", ("salvo",), 5800),
-    Framework("tide", ("tide",)),
-    Framework("tonic", ("tonic",), 50051, protocol="grpc"),
-    Framework("hyper", ("hyper",), 3000),
+    FrameworkSpec("rocket", ("rocket",), 8000, server_env=(("ROCKET_ADDRESS", "0.0.0.0"), ("ROCKET_PORT", "{port}"))),
+    FrameworkSpec("actix", ("actix-web",)),
+    FrameworkSpec("loco", ("loco-rs",), 5150),
+    FrameworkSpec("axum", ("axum",), 3000),
+    FrameworkSpec("warp", ("warp",), 3030),
+    FrameworkSpec("poem", ("poem",), 3000),
+    FrameworkSpec("salvo", ("salvo",), 5800),
+    FrameworkSpec("tide", ("tide",)),
+    FrameworkSpec("tonic", ("tonic",), 50051, protocol="grpc"),
+    FrameworkSpec("hyper", ("hyper",), 3000),
 )
 _ENV = re.compile(
     r"\b(?:env::var(?:_os)?|dotenvy?::var|option_env!|var)\(\s{0,20}\"(?P<name>[A-Z][A-Z0-9_]{0,80})\"\s{0,20}\)"
     r"(?:\s{0,20}\.unwrap_or(?:_else)?\(\s{0,20}(?:\|_\|\s{0,9})?\"(?P<default>[^\"\n]{0,200})\")?"
 )
-SIGNS = Signs(
+SOURCE_PATTERNS = SourcePatterns(
     (".rs",),
     _ENV,
     listen=re.compile(
         r"(?:\.bind|::bind|\.run|SocketAddr::from|\.serve|\.parse::<SocketAddr)\(\s{0,20}(?P<at>[^\n;]{1,160})"
     ),
     route=re.compile(r"(?:\.route|\.at|#\[get|\.path)\(\s{0,20}\"(?P<path>/[\w/-]{1,60})\""),
-    pages=re.compile(r"\bHtml[<(]|ServeDir|NamedFile|rocket_dyn_templates|\baskama\b|\btera\b|text/html|<html", re.I),
-    waits=re.compile(r"\bloop\s{0,20}\{|tokio::time::interval|\.consume\(|\.subscribe\("),
+    html=re.compile(r"\bHtml[<(]|ServeDir|NamedFile|rocket_dyn_templates|\baskama\b|\btera\b|text/html|<html", re.I),
+    long_running=re.compile(r"\bloop\s{0,20}\{|tokio::time::interval|\.consume\(|\.subscribe\("),
 )
 _MAIN = re.compile(r"fn\s{1,20}main\s{0,20}\(|#\[launch\]")
 
@@ -50,109 +65,137 @@ class _Binary:
     path: str
 
 
-class Rust:
+class RustDetector:
+    """Detects Rust packages."""
+
     name = "rust"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        manifest = join(root, "Cargo.toml")
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the package's main binary; None without a `Cargo.toml` that has a package."""
+        manifest = join_path(root, "Cargo.toml")
         if not files.exists(manifest):
             return None
-        notes = Notes()
-        cargo = read_toml(files, manifest, own=True)
+        evidence = EvidenceCollector()
+        cargo = read_toml(files, manifest, strict=True)
         dependencies = _dependencies(files, root, cargo)
-        binaries = _binaries(files, root, cargo)
-        if not binaries or "tauri" in dependencies:  # a program with windows
-            return library(root, "rust", dependencies, notes) if table(cargo, "package") else None
-        binary = _chosen(cargo, binaries, start)
-        code = read_signs(files, root, SIGNS, ("Cargo.toml",))
-        if said := configured(files, root, serves=bool(code.seen.listens or "config" in dependencies)):
-            code.seen.listens.insert(0, said)
-        context = _workspace(files, root)
-        version = _version(files, root, notes)
+        binaries = _find_binaries(files, root, cargo)
+        if not binaries or "tauri" in dependencies:  # Tauri builds desktop apps.
+            return (
+                build_library_profile(root, "rust", dependencies, evidence) if get_mapping(cargo, "package") else None
+            )
+        binary = _select_binary(cargo, binaries, start)
+        code = scan_sources(files, root, SOURCE_PATTERNS, ("Cargo.toml",))
+        if config_listener := find_configured_listener(
+            files, root, opens_port=bool(code.facts.listeners or "config" in dependencies)
+        ):
+            code.facts.listeners.insert(0, config_listener)
+        context = _workspace_root(files, root)
+        version = _rust_version(files, root, evidence)
         entry = code.texts.get(binary.path)
-        outline = Outline(
+        outline = ServiceOutline(
             root,
             "rust",
             manifest,
-            _start(start, binary),
-            framework=chosen(FRAMEWORKS, table(cargo, "dependencies")) or chosen(FRAMEWORKS, dependencies),
+            _start_command(start, binary),
+            framework=match_framework(FRAMEWORKS, get_mapping(cargo, "dependencies"))
+            or match_framework(FRAMEWORKS, dependencies),
             file=binary.path if entry else manifest,
             line=_line_of_main(entry),
-            seen=code.seen,
+            facts=code.facts,
             dependencies=dependencies,
-            waits=code.waits,
+            long_running=code.long_running,
             context=context,
-            recipe=lambda port, env: rust_recipe(
-                RustBuild(version, _start(start, binary), binary.name, frozenset(dependencies),
-                          _copied(files, root), root, context, port, env)
+            render_dockerfile=lambda port, env: generate_rust_dockerfile(
+                RustBuild(
+                    version,
+                    _start_command(start, binary),
+                    binary.name,
+                    frozenset(dependencies),
+                    _runtime_files(files, root),
+                    root,
+                    context,
+                    port,
+                    env,
+                )
             ),
-        )  # fmt: skip
-        return profile(outline, notes)
+        )
+        return build_profile(outline, evidence)
 
 
-def _dependencies(files: Files, root: str, cargo: dict[str, Any]) -> dict[str, int | None]:
-    """Those of the crates of the workspace that it is made of, too. With the names that drivers of a database are
-    known by: `sqlx` says in a feature which one it is for."""
-    top = read_toml(files, join(_workspace(files, root), "Cargo.toml"))
-    shared = table(top, "workspace", "dependencies")
-    own = _named(shared, table(cargo, "dependencies"))
-    found = dict.fromkeys(_kinds(own)) | {n: line_of(files.text(join(root, "Cargo.toml")), n) for n in own}
-    seen, waiting = {root}, list(_crates(files, root, own))
-    while waiting and len(seen) < MAX_CRATES:
-        folder = waiting.pop()
-        if folder not in seen:
-            seen.add(folder)
-            inner = _named(shared, table(read_toml(files, join(folder, "Cargo.toml")), "dependencies"))
-            found = dict.fromkeys([*inner, *_kinds(inner)]) | found
-            waiting += _crates(files, folder, inner)
+def _dependencies(files: RepoFiles, root: str, cargo: dict[str, Any]) -> dict[str, int | None]:
+    """Return the dependencies of the package and of the workspace crates that it uses.
+
+    Database drivers that a feature selects, as in `sqlx`, are included under the database's name.
+    """
+    workspace_manifest = read_toml(files, join_path(_workspace_root(files, root), "Cargo.toml"))
+    shared = get_mapping(workspace_manifest, "workspace", "dependencies")
+    direct = _merge_workspace_entries(shared, get_mapping(cargo, "dependencies"))
+    found = dict.fromkeys(_database_features(direct)) | {
+        n: find_line(files.text(join_path(root, "Cargo.toml")), n) for n in direct
+    }
+    visited, pending = {root}, list(_path_dependencies(files, root, direct))
+    while pending and len(visited) < MAX_CRATES:
+        directory = pending.pop()
+        if directory not in visited:
+            visited.add(directory)
+            transitive = _merge_workspace_entries(
+                shared, get_mapping(read_toml(files, join_path(directory, "Cargo.toml")), "dependencies")
+            )
+            found = dict.fromkeys([*transitive, *_database_features(transitive)]) | found
+            pending += _path_dependencies(files, directory, transitive)
     return found
 
 
 MAX_CRATES = 80
 
 
-def _named(shared: dict[str, Any], dependencies: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    """What is said of each, here and for the whole workspace; paths of the latter start with `/`."""
+def _merge_workspace_entries(shared: dict[str, Any], dependencies: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """Merge each dependency with its workspace entry. Paths relative to the workspace root begin with `/`."""
     found: dict[str, dict[str, Any]] = {}
     for name, details in dependencies.items():
-        given = details if isinstance(details, dict) else {}
-        whole = table(shared, name) if given.get("workspace") else {}
-        path = {"path": f"/{whole['path']}"} if isinstance(whole.get("path"), str) else {}
-        features = strings(given.get("features")) + strings(whole.get("features"))
-        found[name] = {**whole, **path, **given, "features": features}
+        entry = details if isinstance(details, dict) else {}
+        inherited = get_mapping(shared, name) if entry.get("workspace") else {}
+        path = {"path": f"/{inherited['path']}"} if isinstance(inherited.get("path"), str) else {}
+        features = get_string_list(entry.get("features")) + get_string_list(inherited.get("features"))
+        found[name] = {**inherited, **path, **entry, "features": features}
     return found
 
 
-def _kinds(dependencies: dict[str, dict[str, Any]]) -> set[str]:
-    features = [f for name, each in dependencies.items() if name not in _DESCRIBING for f in each["features"]]
+def _database_features(dependencies: dict[str, dict[str, Any]]) -> set[str]:
+    features = [
+        f for name, each in dependencies.items() if name not in _SERIALIZATION_CRATES for f in each["features"]
+    ]
     return {kind for kind in ("postgres", "mysql", "redis") for feature in features if kind in feature}
 
 
-_DESCRIBING = ("utoipa", "serde", "schemars")
-"""Crates that only describe the types of others."""
+_SERIALIZATION_CRATES = ("utoipa", "serde", "schemars")
+"""Crates whose database features only add support for a driver's types."""
 
 
-def _crates(files: Files, root: str, dependencies: dict[str, dict[str, Any]]) -> list[str]:
-    top = _workspace(files, root)
+def _path_dependencies(files: RepoFiles, root: str, dependencies: dict[str, dict[str, Any]]) -> list[str]:
+    top = _workspace_root(files, root)
     paths = [path for each in dependencies.values() if isinstance(path := each.get("path"), str)]
-    return [normpath(join(top, path[1:]) if path.startswith("/") else join(root, path)) for path in paths]
+    return [normpath(join_path(top, path[1:]) if path.startswith("/") else join_path(root, path)) for path in paths]
 
 
-def _binaries(files: Files, root: str, cargo: dict[str, Any]) -> list[_Binary]:
-    """Declared ones, and those that Cargo finds by itself (https://doc.rust-lang.org/cargo/guide/project-layout.html)."""
-    package = text_at(cargo, "package", "name")
+def _find_binaries(files: RepoFiles, root: str, cargo: dict[str, Any]) -> list[_Binary]:
+    """Return the declared and the auto-discovered binaries.
+
+    See https://doc.rust-lang.org/cargo/guide/project-layout.html.
+    """
+    package = get_string(cargo, "package", "name")
     if package is None:
         return []
     declared = cargo.get("bin")
     listed = [item for item in declared if isinstance(item, dict)] if isinstance(declared, list) else []
     found = [
-        _Binary(str(item["name"]), join(root, str(item.get("path") or f"src/bin/{item['name']}.rs")))
+        _Binary(str(item["name"]), join_path(root, str(item.get("path") or f"src/bin/{item['name']}.rs")))
         for item in listed
         if "name" in item
     ]
-    if files.exists(join(root, "src/main.rs")):
-        found.append(_Binary(package, join(root, "src/main.rs")))
-    for path in files.paths(join(root, "src/bin"), 2):
+    if files.exists(join_path(root, "src/main.rs")):
+        found.append(_Binary(package, join_path(root, "src/main.rs")))
+    for path in files.paths(join_path(root, "src/bin"), 2):
         name = basename(path)
         if name == "main.rs":
             found.append(_Binary(basename(dirname(path)), path))
@@ -162,49 +205,51 @@ def _binaries(files: Files, root: str, cargo: dict[str, Any]) -> list[_Binary]:
     return [binary for binary in found if by_path.get(binary.path) is binary]
 
 
-def _chosen(cargo: dict[str, Any], binaries: list[_Binary], start: str | None) -> _Binary:
-    """What a declared command starts, else `default-run`, else the one called like the package, else the first."""
-    program = basename(next(iter(commands.words(start)), "")) if start else ""
-    for name in (program, text_at(cargo, "package", "default-run"), text_at(cargo, "package", "name")):
+def _select_binary(cargo: dict[str, Any], binaries: list[_Binary], start: str | None) -> _Binary:
+    """Return the binary of the declared command, else `default-run`, else the package's namesake, else the first."""
+    executable = basename(next(iter(start_commands.split_command(start)), "")) if start else ""
+    for name in (executable, get_string(cargo, "package", "default-run"), get_string(cargo, "package", "name")):
         found = next((binary for binary in binaries if binary.name == name), None)
         if found:
             return found
     return binaries[0]
 
 
-def _start(start: str | None, binary: _Binary) -> str:
-    """`cargo run` needs what only the build has."""
-    return start if start and commands.words(start)[:1] != ["cargo"] else f"./{binary.name}"
+def _start_command(start: str | None, binary: _Binary) -> str:
+    """Return the declared command, or the binary itself if the command needs Cargo, which only the build has."""
+    return start if start and start_commands.split_command(start)[:1] != ["cargo"] else f"./{binary.name}"
 
 
-def _workspace(files: Files, root: str) -> str:
-    """The folder that holds the lock file: the nearest above whose manifest has a workspace, if any."""
-    folder = root
-    while folder not in ("", "."):
-        folder = dirname(folder) or "."
-        if "[workspace" in (files.text(join(folder, "Cargo.toml")) or ""):
-            return folder
+def _workspace_root(files: RepoFiles, root: str) -> str:
+    """Return the directory with the lock file: the nearest parent that declares a workspace, else `root`."""
+    directory = root
+    while directory not in ("", "."):
+        directory = dirname(directory) or "."
+        if "[workspace" in (files.text(join_path(directory, "Cargo.toml")) or ""):
+            return directory
     return root
 
 
-def _version(files: Files, root: str, notes: Notes) -> str | None:
-    path = join(root, "rust-toolchain.toml")
-    channel = text_at(read_toml(files, path, own=True), "toolchain", "channel")
+def _rust_version(files: RepoFiles, root: str, evidence: EvidenceCollector) -> str | None:
+    path = join_path(root, "rust-toolchain.toml")
+    channel = get_string(read_toml(files, path, strict=True), "toolchain", "channel")
     if channel and (number := re.match(r"1\.\d+", channel)):
-        notes.clue("version", channel, path, line_of(files.text(path), channel))
+        evidence.add("version", channel, path, find_line(files.text(path), channel))
         return number[0]
-    wish = asked(files, root, "rust", ("rust-toolchain",), notes)
-    return minor(wish) if wish else None
+    requested = find_pinned_version(files, root, "rust", ("rust-toolchain",), evidence)
+    return to_major_minor(requested) if requested else None
 
 
-def _copied(files: Files, root: str) -> tuple[str, ...]:
-    """What a server reads at run time beside its binary."""
-    present = {path.removeprefix(join(root, "")).split("/")[0] for path in files.paths(root, 3) if "/" in path}
-    folders = ("static", "templates", "public", "assets", "migrations", "config", "views")
-    single = [name for name in ("Rocket.toml",) if name in names(files, root)]
-    return tuple([name for name in folders if name in present] + single)
+def _runtime_files(files: RepoFiles, root: str) -> tuple[str, ...]:
+    """Return the files and directories that the server reads at run time."""
+    file_names = {
+        path.removeprefix(join_path(root, "")).split("/")[0] for path in files.paths(root, 3) if "/" in path
+    }
+    directories = ("static", "templates", "public", "assets", "migrations", "config", "views")
+    config_files = [name for name in ("Rocket.toml",) if name in list_file_names(files, root)]
+    return tuple([name for name in directories if name in file_names] + config_files)
 
 
 def _line_of_main(text: str | None) -> int | None:
     found = _MAIN.search(text or "")
-    return (text or "").count("\n", 0, found.start()) + 1 if found else None
+    return line_at(text or "", found.start()) if found else None

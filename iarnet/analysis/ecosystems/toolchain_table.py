@@ -1,47 +1,57 @@
-"""The rows of `toolchains`: what says that a folder is of the language, how it is built, what is left to run."""
+"""The table of languages that `ToolchainDetector` supports, with the manifest and build steps of each."""
 
 import re
 from dataclasses import dataclass
 
-from iarnet.analysis.ecosystems.program import Framework
+from iarnet.analysis.ecosystems.profile_builder import FrameworkSpec
 
-Steps = tuple[tuple[str, ...] | str, ...]
+BuildSteps = tuple[tuple[str, ...] | str, ...]
 
 
 @dataclass(frozen=True)
 class Toolchain:
-    """`manifest`: a file's name, or an ending that begins with a dot; the group of `program` is the name of the
-    program. `{name}` and `{file}` stand in `start`, `steps` and `result`; `frameworks` are found in the manifest."""
+    """How to detect, build and run the projects of one language.
+
+    `{name}`, `{file}` and `{path}` are substituted in `start`, `steps` and `artifact`.
+
+    Attributes:
+        manifest: A file name, or a suffix that begins with a dot.
+        name_pattern: Captures the executable's name in the manifest.
+        artifact: The source in the build stage and the destination in the runtime stage.
+        suffixes: Suffixes of the source files to scan.
+        tools: Debian packages for the build stage.
+        packages: Debian packages for the runtime stage.
+        frameworks: Frameworks whose markers are searched for in the manifest's text.
+    """
 
     language: str
     manifest: str
-    program: re.Pattern[str]
+    name_pattern: re.Pattern[str]
     start: str
-    build: str
-    run: str
-    steps: Steps
-    result: tuple[str, str]
+    build_image: str
+    runtime_image: str
+    steps: BuildSteps
+    artifact: tuple[str, str]
     suffixes: tuple[str, ...]
     tools: tuple[str, ...] = ()
     packages: tuple[str, ...] = ()
-    tag: str = ""
-    frameworks: tuple[Framework, ...] = ()
-    also: str = ""
-    """A file beside the manifest that may name the program."""
-    device: str = ""
-    """What the manifest of a program says that runs on its user's phone or desk."""
+    frameworks: tuple[FrameworkSpec, ...] = ()
+    extra_manifest: str = ""
+    """A second file next to the manifest that may name the executable."""
+    client_app_marker: str = ""
+    """Manifest text that marks a mobile or desktop app, which can't be deployed."""
 
 
-_JAR = "java -jar app.jar"
-_JRE = "eclipse-temurin:17-jre"
-_TAKE_JAR = (
+_RUN_JAR = "java -jar app.jar"
+_JRE_IMAGE = "eclipse-temurin:17-jre"
+_COPY_JAR = (
     "RUN for jar in target/*.jar target/*-standalone.jar target/*/*-standalone.jar;"
     ' do if [ -e "$jar" ]; then cp "$jar" /out.jar; fi; done && test -e /out.jar'
 )
-_SWIFT = re.compile(
+_SWIFT_EXECUTABLE = re.compile(
     r"(?:executableTarget|executable)\(\s{0,20}name:\s{0,20}\"([\w-]{1,80})\"|name:\s{0,20}\"([\w-]{1,80})\""
 )
-_ZIG = re.compile(r"(?:\.name\s{0,20}=|addExecutable\()\s{0,20}\"([\w-]{1,80})\"")
+_ZIG_EXECUTABLE = re.compile(r"(?:\.name\s{0,20}=|addExecutable\()\s{0,20}\"([\w-]{1,80})\"")
 TOOLCHAINS = (
     Toolchain(
         "gleam",
@@ -53,24 +63,24 @@ TOOLCHAINS = (
         (("gleam", "export", "erlang-shipment"),),
         ("/src/build/erlang-shipment", "/app"),
         (".gleam",),
-        frameworks=(Framework("wisp", ("wisp",), 8000), Framework("mist", ("mist",), 8000)),
+        frameworks=(FrameworkSpec("wisp", ("wisp",), 8000), FrameworkSpec("mist", ("mist",), 8000)),
     ),
     Toolchain(
         "swift",
         "Package.swift",
-        _SWIFT,
+        _SWIFT_EXECUTABLE,
         "./{name}",
         "swift:5.10",
         "swift:5.10-slim",
         (("swift", "build", "-c", "release", "--static-swift-stdlib"),),
         ("/src/.build/release/{name}", "/app/{name}"),
         (".swift",),
-        frameworks=(Framework("vapor", ("vapor",), 8080), Framework("hummingbird", ("hummingbird",), 8080)),
+        frameworks=(FrameworkSpec("vapor", ("vapor",), 8080), FrameworkSpec("hummingbird", ("hummingbird",), 8080)),
     ),
     Toolchain(
         "zig",
         "build.zig",
-        _ZIG,
+        _ZIG_EXECUTABLE,
         "./{name}",
         "debian:bookworm-slim",
         "debian:bookworm-slim",
@@ -90,9 +100,9 @@ TOOLCHAINS = (
         ("/src/bin/{name}", "/app/{name}"),
         (".cr",),
         frameworks=(
-            Framework("kemal", ("kemal",), 3000),
-            Framework("lucky", ("lucky",), 3000),
-            Framework("amber", ("amber",), 3000),
+            FrameworkSpec("kemal", ("kemal",), 3000),
+            FrameworkSpec("lucky", ("lucky",), 3000),
+            FrameworkSpec("amber", ("amber",), 3000),
         ),
     ),
     Toolchain(
@@ -105,8 +115,8 @@ TOOLCHAINS = (
         (("dart", "pub", "get"), ("dart", "compile", "exe", "bin/{name}.dart", "-o", "/out")),
         ("/out", "/app/{name}"),
         (".dart",),
-        frameworks=(Framework("shelf", ("shelf",), 8080), Framework("dart_frog", ("dart_frog",), 8080)),
-        device="sdk: flutter",
+        frameworks=(FrameworkSpec("shelf", ("shelf",), 8080), FrameworkSpec("dart_frog", ("dart_frog",), 8080)),
+        client_app_marker="sdk: flutter",
     ),
     Toolchain(
         "haskell",
@@ -119,11 +129,11 @@ TOOLCHAINS = (
         ("/out", "/app"),
         (".hs",),
         frameworks=(
-            Framework("yesod", ("yesod",), 3000),
-            Framework("scotty", ("scotty",), 3000),
-            Framework("servant", ("servant-server",), 8080),
+            FrameworkSpec("yesod", ("yesod",), 3000),
+            FrameworkSpec("scotty", ("scotty",), 3000),
+            FrameworkSpec("servant", ("servant-server",), 8080),
         ),
-        also="package.yaml",
+        extra_manifest="package.yaml",
     ),
     Toolchain(
         "scala",
@@ -131,43 +141,43 @@ TOOLCHAINS = (
         re.compile(r"\bname\s{0,20}:=\s{0,20}\"([\w -]+)\""),
         "./bin/main",
         "sbtscala/scala-sbt:eclipse-temurin-17.0.13_11_1.10.6_2.13.15",
-        _JRE,
+        _JRE_IMAGE,
         (("sbt", "stage"),),
         ("/src/target/universal/stage", "/app"),
         (".scala",),
         frameworks=(
-            Framework("play", ("playframework", "PlayScala"), 9000, pages=True),
-            Framework("akka-http", ("akka-http",), 8080),
-            Framework("http4s", ("http4s",), 8080),
+            FrameworkSpec("play", ("playframework", "PlayScala"), 9000, serves_html=True),
+            FrameworkSpec("akka-http", ("akka-http",), 8080),
+            FrameworkSpec("http4s", ("http4s",), 8080),
         ),
     ),
     Toolchain(
         "clojure",
         "project.clj",
         re.compile(r"\(defproject\s{1,20}([\w./-]{1,80})"),
-        _JAR,
+        _RUN_JAR,
         "clojure:temurin-17-lein",
-        _JRE,
-        (("lein", "uberjar"), _TAKE_JAR),
+        _JRE_IMAGE,
+        (("lein", "uberjar"), _COPY_JAR),
         ("/out.jar", "/app/app.jar"),
         (".clj",),
         frameworks=(
-            Framework("luminus", ("luminus",), 3000, pages=True),
-            Framework("ring", ("ring",), 3000),
-            Framework("pedestal", ("pedestal",), 8080),
+            FrameworkSpec("luminus", ("luminus",), 3000, serves_html=True),
+            FrameworkSpec("ring", ("ring",), 3000),
+            FrameworkSpec("pedestal", ("pedestal",), 8080),
         ),
     ),
     Toolchain(
         "clojure",
         "deps.edn",
         re.compile(r":main-opts\s{0,20}\[\"-m\"\s{0,20}\"([\w.-]{1,80})"),
-        _JAR,
+        _RUN_JAR,
         "clojure:temurin-17-tools-deps",
-        _JRE,
+        _JRE_IMAGE,
         (("clojure", "-T:build", "uber"), "RUN cp $(ls target/*.jar | head -n 1) /out.jar"),
         ("/out.jar", "/app/app.jar"),
         (".clj",),
-        frameworks=(Framework("ring", ("ring/",), 3000), Framework("pedestal", ("pedestal",), 8080)),
+        frameworks=(FrameworkSpec("ring", ("ring/",), 3000), FrameworkSpec("pedestal", ("pedestal",), 8080)),
     ),
     Toolchain(
         "cobol",

@@ -1,0 +1,1 @@
+"""Analysis passes. Each refines the draft application in place; `engine.py` defines their order."""

@@ -1,47 +1,46 @@
-"""Programs that only listen to their own machine, as tutorials have it: in a container nobody reaches them. So it is
-with those that answer for some names only."""
+"""Servers that bind to localhost only, and so are unreachable in a container, or that accept only certain hosts."""
 
 import re
 from posixpath import relpath
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.dockerfiles.changes import changed
-from iarnet.analysis.draft import Findings
-from iarnet.models.analysis import Warning
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.dockerfiles.patches import patch_source_file
+from iarnet.analysis.draft import AppDraft
+from iarnet.models.analysis import AnalysisWarning
 
-_HOST = r"127\.0\.0\.1\|localhost"
-_LOCAL = re.compile(r"127\.0\.0\.1|localhost")
-_LISTED = re.compile(r"= *[\[(]")
-_OPTIONS = re.compile(r"[{,\s]port\s{0,9}[:,}]")
-"""Of a server that listens to its own machine when no host is said beside them."""
+_LOCALHOST_SED = r"127\.0\.0\.1\|localhost"
+_LOCALHOST = re.compile(r"127\.0\.0\.1|localhost")
+_LIST_ASSIGNMENT = re.compile(r"= *[\[(]")
+_PORT_OPTION = re.compile(r"[{,\s]port\s{0,9}[:,}]")
+"""A `port` key in the options of a server that binds to localhost unless a host is given."""
 
 
-def open_up(files: Files, findings: Findings) -> None:
-    """The line that says so says `0.0.0.0`, or `*`, in what a generated build compiles or runs."""
-    for draft in findings.drafts:
-        for said in [warning for warning in draft.warnings if warning.code in _TOLD]:
+def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
+    """Patch the bind address to `0.0.0.0`, or the allowed hosts to `*`, in the generated Dockerfile's build."""
+    for draft in app.drafts:
+        for original in [warning for warning in draft.warnings if warning.code in _MESSAGES_BY_CODE]:
             build = draft.build
-            change = _change(files, said) if build and build.dockerfile_inline else None
-            if build and change:
-                path = relpath(said.file or "", build.context)
-                draft.write(changed(draft.recipe, path, f"{said.line}{change}"))
-                message = f"{draft.name} {_TOLD[said.code]}"
-                told = said.model_copy(update={"message": message, "severity": "info"})
-                draft.warnings[draft.warnings.index(said)] = told
+            command = _sed_command(files, original) if build and build.dockerfile_inline else None
+            if build and command:
+                path = relpath(original.file or "", build.context)
+                draft.set_dockerfile(patch_source_file(draft.generated_dockerfile, path, f"{original.line}{command}"))
+                message = f"{draft.name} {_MESSAGES_BY_CODE[original.code]}"
+                resolved = original.model_copy(update={"message": message, "severity": "info"})
+                draft.warnings[draft.warnings.index(original)] = resolved
 
 
-_TOLD = {
-    "loopback": "would only listen to its own machine; in its image it listens to everybody who reaches it",
-    "hosts": "would answer under some names only; in its image it does under all that lead to it",
+_MESSAGES_BY_CODE = {
+    "loopback": "binds to localhost only. The image is patched to listen on all interfaces.",
+    "hosts": "accepts only certain host names. The image is patched to accept all of them.",
 }
 
 
-def _change(files: Files, said: Warning) -> str | None:
-    lines = (files.text(said.file or "") or "").split("\n")
-    line = lines[said.line - 1] if said.line and said.line <= len(lines) else ""
-    if said.code == "hosts":
-        return "s/= *[[(]/&'*', /" if _LISTED.search(line) else None
-    if _LOCAL.search(line):
-        return f"s/{_HOST}/0.0.0.0/"
-    alone = (said.file or "").endswith((".js", ".ts", ".mjs", ".cjs")) and "host" not in line
-    return "s/\\bport\\b/host: '0.0.0.0', port/" if alone and _OPTIONS.search(line) else None
+def _sed_command(files: RepoFiles, original: AnalysisWarning) -> str | None:
+    lines = (files.text(original.file or "") or "").split("\n")
+    line = lines[original.line - 1] if original.line and original.line <= len(lines) else ""
+    if original.code == "hosts":
+        return "s/= *[[(]/&'*', /" if _LIST_ASSIGNMENT.search(line) else None
+    if _LOCALHOST.search(line):
+        return f"s/{_LOCALHOST_SED}/0.0.0.0/"
+    js_without_host = (original.file or "").endswith((".js", ".ts", ".mjs", ".cjs")) and "host" not in line
+    return "s/\\bport\\b/host: '0.0.0.0', port/" if js_without_host and _PORT_OPTION.search(line) else None

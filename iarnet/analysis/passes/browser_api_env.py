@@ -1,32 +1,36 @@
-"""Programs that make pages whose code calls another component from the browser (`NEXT_PUBLIC_API_URL`). Its public
-address is not known yet; on the machine where they run, both are where developers have them."""
+"""Server-rendered front ends whose browser code calls another component, as with `NEXT_PUBLIC_API_URL`.
 
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.edges import in_browser, pointers
-from iarnet.analysis.samples import beside
+The public URL is not known at analysis time, so both components get the localhost ports that they have in
+development.
+"""
+
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.dependency_edges import find_env_references, is_browser_env
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.env_examples import read_env_example
 
 
-def visit(files: Files, findings: Findings) -> None:
-    """Both ask for their own ports there, and the build is told the address that developers use."""
-    for source in [draft for draft in findings.drafts if draft.kind == "web"]:
-        for pointer in pointers(source, findings):
-            target = findings.get(pointer.target)
-            if target and target.port and in_browser(pointer.name) and not _is_told(source, pointer.name):
-                path, given = beside(files, source)
-                address = f"{'ws' if _LIVE & set(pointer.name.split('_')) else 'http'}://localhost:{target.port}"
-                known = given.get(pointer.name, "")
-                source.set(pointer.name, known if known.startswith(address) else address)
-                source.witness(
-                    Clue(f"env.{pointer.name}", address, path or source.root or ".", confidence=0.6), "visiting"
+def publish_browser_api_ports(files: RepoFiles, app: AppDraft) -> None:
+    """Set each unset browser variable to its target's localhost URL, and publish both on their own ports."""
+    for source in [draft for draft in app.drafts if draft.kind == "web"]:
+        for reference in find_env_references(source, app):
+            target = app.get(reference.target)
+            if target and target.port and is_browser_env(reference.name) and not _has_url(source, reference.name):
+                path, examples = read_env_example(files, source)
+                address = f"{'ws' if _WEBSOCKET_WORDS & set(reference.name.split('_')) else 'http'}://localhost:{target.port}"
+                example = examples.get(reference.name, "")
+                source.set_default_env(reference.name, example if example.startswith(address) else address)
+                source.add_evidence(
+                    FieldEvidence(f"env.{reference.name}", address, path or source.root or ".", confidence=0.6),
+                    "browser_api_env",
                 )
-                source.facts["visited"] = target.facts["visited"] = True
+                source.facts["publish_on_same_port"] = target.facts["publish_on_same_port"] = True
 
 
-_LIVE = {"WS", "SOCKET", "WEBSOCKET"}
+_WEBSOCKET_WORDS = {"WS", "SOCKET", "WEBSOCKET"}
 
 
-def _is_told(source: Draft, name: str) -> bool:
-    """Also by a default in its code."""
+def _has_url(source: ComponentDraft, name: str) -> bool:
+    """Return whether the variable is set or has a default URL in the code."""
     defaults = (e.value for e in source.evidence if e.fact == f"{source.name}.env.{name}")
-    return source.has(name) or any("://" in value for value in defaults)
+    return source.has_env(name) or any("://" in value for value in defaults)

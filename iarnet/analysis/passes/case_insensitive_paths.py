@@ -1,5 +1,7 @@
-"""Files that code calls by another name than they have: Windows and macOS find `Header.php` as `header.php`, and
-Windows also what is written with backslashes."""
+"""File references that work only on Windows or macOS.
+
+Both resolve `header.php` to `Header.php`, and Windows also accepts backslashes.
+"""
 
 import re
 import shlex
@@ -7,79 +9,92 @@ from collections.abc import Iterator
 from itertools import islice
 from posixpath import dirname, join, normpath, relpath
 
-from iarnet.analysis.base import Clue, Files, Match
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.models.component import Build
+from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.models.component import BuildSpec
 
-_COPIED = re.compile(r"^COPY (?:--chown=\S+ )?(?![-\[])(\S+) (\S+)$", re.MULTILINE)
-_SCRIPTS = (".js", ".jsx", ".mjs", ".ts", ".tsx", ".vue", ".svelte")
-_PAGES = (".php", ".html", ".ejs")
-_IMPORTED = r"\b(?:from|import|require)\b[\s(]{0,9}[\"'](\.[^\"'?]{1,200})[\"']"
-_INCLUDED = r"\b(?:include|require)(?:_once)?\b[\s(]{0,9}(?:__DIR__\s?\.\s?)?[\"']([^\"'$:]{2,200})[\"']"
-_SHOWN = r"\b(?:src|href)=[\"']([^\"'$:?#<{]{2,200})[\"']"
-_LEFT_OUT = ("", *_SCRIPTS, ".json", *(f"/index{suffix}" for suffix in _SCRIPTS))
-_MOST = 300
+_COPY_INSTRUCTION = re.compile(r"^COPY (?:--chown=\S+ )?(?![-\[])(\S+) (\S+)$", re.MULTILINE)
+_SCRIPT_SUFFIXES = (".js", ".jsx", ".mjs", ".ts", ".tsx", ".vue", ".svelte")
+_TEMPLATE_SUFFIXES = (".php", ".html", ".ejs")
+_JS_IMPORT = r"\b(?:from|import|require)\b[\s(]{0,9}[\"'](\.[^\"'?]{1,200})[\"']"
+_PHP_INCLUDE = r"\b(?:include|require)(?:_once)?\b[\s(]{0,9}(?:__DIR__\s?\.\s?)?[\"']([^\"'$:]{2,200})[\"']"
+_HTML_LINK = r"\b(?:src|href)=[\"']([^\"'$:?#<{]{2,200})[\"']"
+_IMPLICIT_SUFFIXES = ("", *_SCRIPT_SUFFIXES, ".json", *(f"/index{suffix}" for suffix in _SCRIPT_SUFFIXES))
+_MAX_LINKS = 300
 
 
-def spell(files: Files, findings: Findings) -> None:
-    """In a generated image such a file has both names: the other one is a link."""
-    for draft in findings.drafts:
+def link_miscased_paths(files: RepoFiles, app: AppDraft) -> None:
+    """Add a symlink to the generated image for each file that the code references by a miscased path."""
+    for draft in app.drafts:
         build = draft.build
-        copied = _copied(files, build) if build else None
+        copied = _first_directory_copy(files, build) if build else None
         if build is None or copied is None or draft.profile is None or draft.root is None:
             continue
         source = normpath(join(build.context, copied[1]))
-        links = {called: file for called, file in _misspelt(files, draft) if f"{called}/".startswith(_below(source))}
+        links = {
+            referenced: file
+            for referenced, file in _miscased_references(files, draft)
+            if f"{referenced}/".startswith(_as_prefix(source))
+        }
         if links:
-            steps = " && ".join(step for name in sorted(links) for step in _steps(files, name, links[name], source))
+            steps = " && ".join(
+                step for name in sorted(links) for step in _link_commands(files, name, links[name], source)
+            )
             steps = f"RUN {steps}" if copied[2] == "." else f"RUN cd {copied[2]} && {steps}"
-            draft.write(f"{copied.string[: copied.end()]}\n{steps}{copied.string[copied.end() :]}")
+            draft.set_dockerfile(f"{copied.string[: copied.end()]}\n{steps}{copied.string[copied.end() :]}")
 
 
-def _copied(files: Files, build: Build) -> re.Match[str] | None:
-    """The first line that copies a folder."""
-    lines = _COPIED.finditer(build.dockerfile_inline or "")
-    return next((line for line in lines if files.begins(_below(normpath(join(build.context, line[1]))))), None)
+def _first_directory_copy(files: RepoFiles, build: BuildSpec) -> re.Match[str] | None:
+    """Return the first `COPY` instruction that copies a directory."""
+    lines = _COPY_INSTRUCTION.finditer(build.dockerfile_inline or "")
+    return next(
+        (line for line in lines if files.has_prefix(_as_prefix(normpath(join(build.context, line[1]))))), None
+    )
 
 
-def _below(folder: str) -> str:
-    return "" if folder == "." else f"{folder}/"
+def _as_prefix(directory: str) -> str:
+    return "" if directory == "." else f"{directory}/"
 
 
-def _misspelt(files: Files, draft: Draft) -> Iterator[tuple[str, str]]:
-    """As the code calls it, and as it is called."""
+def _miscased_references(files: RepoFiles, draft: ComponentDraft) -> Iterator[tuple[str, str]]:
+    """Yield each miscased reference as (referenced path, actual path)."""
     root = draft.root or "."
-    found = ((match, path) for match in _calls(files, root) if (path := _meant(files, root, match)))
-    for match, (called, file) in islice(found, _MOST):
-        draft.witness(Clue("build", f"{match.groups[0]} is {file}", match.path, match.line), "spelling")
-        yield called, file
+    found = (
+        (match, path) for match in _file_references(files, root) if (path := _resolve_reference(files, root, match))
+    )
+    for match, (referenced, file) in islice(found, _MAX_LINKS):
+        draft.add_evidence(
+            FieldEvidence("build", f"{match.groups[0]} resolves to {file}", match.path, match.line),
+            "case_insensitive_paths",
+        )
+        yield referenced, file
 
 
-def _calls(files: Files, root: str) -> Iterator[Match]:
-    yield from files.grep(_IMPORTED, root, _SCRIPTS)
-    yield from files.grep(_INCLUDED, root, (".php",))
-    yield from files.grep(_SHOWN, root, _PAGES)
+def _file_references(files: RepoFiles, root: str) -> Iterator[GrepMatch]:
+    yield from files.grep(_JS_IMPORT, root, _SCRIPT_SUFFIXES, literals=('".', "'."))
+    yield from files.grep(_PHP_INCLUDE, root, (".php",), literals=("include", "require"))
+    yield from files.grep(_HTML_LINK, root, _TEMPLATE_SUFFIXES, literals=("src=", "href="))
 
 
-def _meant(files: Files, root: str, match: Match) -> tuple[str, str] | None:
-    """None where the file is there as it is called, or not at all."""
-    called = match.groups[0]
-    plain = re.sub(r"\\+", "/", called).lstrip("/")
-    folders = (dirname(match.path),) if match.path.endswith(_SCRIPTS) else (dirname(match.path), root)
-    paths = [normpath(join(folder, plain + end)) for folder in folders for end in _LEFT_OUT]
-    if "\\" not in called and any(files.exists(path) or files.begins(f"{path}/") for path in paths):
+def _resolve_reference(files: RepoFiles, root: str, match: GrepMatch) -> tuple[str, str] | None:
+    """Resolve a reference to (referenced path, actual path). Return None if it is correct or matches no file."""
+    referenced = match.groups[0]
+    normalized = re.sub(r"\\+", "/", referenced).lstrip("/")
+    directories = (dirname(match.path),) if match.path.endswith(_SCRIPT_SUFFIXES) else (dirname(match.path), root)
+    paths = [normpath(join(directory, normalized + end)) for directory in directories for end in _IMPLICIT_SUFFIXES]
+    if "\\" not in referenced and any(files.exists(path) or files.has_prefix(f"{path}/") for path in paths):
         return None
-    known = files.once("spelling", lambda: {path.lower(): path for path in files.paths()})
+    known = files.memoize("paths by lowercase", lambda: {path.lower(): path for path in files.paths()})
     path = next((path for path in paths if path.lower() in known), None)
     if path is None:
         return None
-    as_written = join(dirname(match.path), re.sub(r"\\+", r"\\", called)) if "\\" in called else path
+    as_written = join(dirname(match.path), re.sub(r"\\+", r"\\", referenced)) if "\\" in referenced else path
     return as_written, known[path.lower()]
 
 
-def _steps(files: Files, called: str, file: str, source: str) -> Iterator[str]:
-    """Not by way of another name for the folder: there may be folders of both names."""
-    folder = dirname(called)
-    if folder and not files.begins(f"{folder}/"):
-        yield f"mkdir -p {shlex.quote(relpath(folder, source))}"
-    yield f"ln -s {shlex.quote(relpath(file, folder or '.'))} {shlex.quote(relpath(called, source))}"
+def _link_commands(files: RepoFiles, referenced: str, file: str, source: str) -> Iterator[str]:
+    """Yield the commands that link one file. Directories are not linked, since both spellings may exist."""
+    directory = dirname(referenced)
+    if directory and not files.has_prefix(f"{directory}/"):
+        yield f"mkdir -p {shlex.quote(relpath(directory, source))}"
+    yield f"ln -s {shlex.quote(relpath(file, directory or '.'))} {shlex.quote(relpath(referenced, source))}"

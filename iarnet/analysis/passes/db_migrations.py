@@ -1,52 +1,65 @@
-"""Tables of a new database, where a program's own image starts the server and nothing before it."""
+"""Database migrations for projects whose own Dockerfile starts the server without running them."""
 
 import re
 import shlex
 from posixpath import basename
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.declarations.stages import base_image, starts_of
-from iarnet.analysis.defaults import SERVING
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.ecosystems.commands import TOOLS
-from iarnet.analysis.ecosystems.migration_commands import makes_tables
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_defaults import SERVER_KINDS
+from iarnet.analysis.declarations.dockerfile.stages import read_base_image, read_entrypoint_and_cmd
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.ecosystems.migration_commands import runs_migrations
+from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.models.edge import Edge
 
-_PLAIN = re.compile(r"[\w./:=,@+${}-]+(?: (?:[\w./:=,@+${}-]+|'[\w.]+:\w+\(\)'))*")
+_SIMPLE_COMMAND = re.compile(r"[\w./:=,@+${}-]+(?: (?:[\w./:=,@+${}-]+|'[\w.]+:\w+\(\)'))*")
 _FACTORY = re.compile(r"(?<=\s)([\"']?)([\w.]{1,200}:\w{1,100}\(\))\1(?=\s|$)")
-"""`shop:create_app()`, for a shell in quotes."""
-_MANAGED = re.compile(r"(?<=\s)\S{1,200}/manage\.py(?=\s)")
-_MIGRATING = ("node", "python")
-_WITHOUT_SHELL = ("scratch", "distroless", "chainguard")
+"""An application factory such as `shop:create_app()`, which must be quoted for a shell."""
+_MANAGE_PY = re.compile(r"(?<=\s)\S{1,200}/manage\.py(?=\s)")
+_SUPPORTED_ECOSYSTEMS = ("node", "python")
+_SHELL_LESS_IMAGES = ("scratch", "distroless", "chainguard")
 
 
-def make_tables(files: Files, findings: Findings) -> None:
-    """Instructions have people do it by hand in the running container. Nothing where some component does it, or a job
-    comes first that may."""
-    if any(makes_tables(_said(draft)) for draft in findings.drafts):
+def add_migration_step(files: RepoFiles, app: AppDraft) -> None:
+    """Run migrations before the start command, replacing the usual manual step in the running container.
+
+    Nothing changes if any component already migrates, or for a component that waits for a job, which may migrate.
+    """
+    if any(runs_migrations(_declared_commands(draft)) for draft in app.drafts):
         return
-    after_jobs = {edge.from_ for edge in findings.edges if edge.condition == "completed"}
-    for draft in [draft for draft in findings.drafts if draft.name not in after_jobs]:
-        start = _start(files, draft) if draft.profile and draft.profile.tables and draft.kind in SERVING else ""
+    after_jobs = {edge.from_ for edge in app.edges if edge.condition == "completed"}
+    for draft in [draft for draft in app.drafts if draft.name not in after_jobs]:
+        start = (
+            _wrappable_command(files, draft)
+            if draft.profile and draft.profile.migration_command and draft.kind in SERVER_KINDS
+            else ""
+        )
         if draft.profile and start:
-            # Where npm finds its tools, and a shell doesn't.
-            found = "PATH=$PWD/node_modules/.bin:$PATH " if draft.profile.ecosystem == "node" else ""
-            draft.facts["command"] = ("/bin/sh", "-c", f"{found}{_beside(start, draft.profile.tables)}; exec {start}")
-            findings.edges = [_patient(edge, draft) for edge in findings.edges]
+            # npm puts these tools on the PATH, but a plain shell does not.
+            path_prefix = "PATH=$PWD/node_modules/.bin:$PATH " if draft.profile.ecosystem == "node" else ""
+            draft.facts["command"] = (
+                "/bin/sh",
+                "-c",
+                f"{path_prefix}{_adapt_migration_command(start, draft.profile.migration_command)}; exec {start}",
+            )
+            app.edges = [_wait_for_healthy_database(edge, draft) for edge in app.edges]
 
 
-def _patient(edge: Edge, draft: Draft) -> Edge:
-    """They are made once, and not in a database that has only been started."""
-    hasty = edge.from_ == draft.name and edge.type == "database" and edge.condition == "started"
-    return edge.model_copy(update={"condition": "healthy"}) if hasty else edge
+def _wait_for_healthy_database(edge: Edge, draft: ComponentDraft) -> Edge:
+    """Make the component wait for a healthy database, because the migration is attempted only once."""
+    too_early = edge.from_ == draft.name and edge.type == "database" and edge.condition == "started"
+    return edge.model_copy(update={"condition": "healthy"}) if too_early else edge
 
 
-def _beside(start: str, tables: str) -> str:
-    """By the copy of the program that is started: an image may have another one, with a database file of its own. And
-    with the packages that `uv run` finds for it."""
-    started, by = _MANAGED.search(start), _wrapper(start)
-    steps = (tables.replace("manage.py", started[0]) if started else tables).split(" || ")
-    return " || ".join(f"{by}{step}" for step in steps)
+def _adapt_migration_command(start: str, migration: str) -> str:
+    """Adapt the migration command to the start command.
+
+    It uses the same `manage.py`, since the image may hold another copy with its own database file, and the same
+    wrapper, such as `uv run`, so that it finds the same packages.
+    """
+    manage_py, wrapper_prefix = _MANAGE_PY.search(start), _wrapper(start)
+    steps = (migration.replace("manage.py", manage_py[0]) if manage_py else migration).split(" || ")
+    return " || ".join(f"{wrapper_prefix}{step}" for step in steps)
 
 
 def _wrapper(start: str) -> str:
@@ -57,33 +70,36 @@ def _wrapper(start: str) -> str:
 _WRAPPER = re.compile(r"(?:pdm|pipenv|poetry|uv) run (?:--[\w-]{1,40} )*")
 
 
-def _said(draft: Draft) -> str:
+def _declared_commands(draft: ComponentDraft) -> str:
     vector = (*(draft.facts.get("entrypoint") or ()), *(draft.facts.get("command") or ()))
     return f"{shlex.join(vector)} {draft.facts.get('start_command') or ''}"
 
 
-def _start(files: Files, draft: Draft) -> str:
-    """The plain command of a server that a Dockerfile of the repository runs, else nothing."""
+def _wrappable_command(files: RepoFiles, draft: ComponentDraft) -> str:
+    """Return the server command of the repository's Dockerfile if it is simple enough to wrap, else `""`."""
     build = draft.build
     if build is None or build.dockerfile is None or draft.facts.get("entrypoint"):
         return ""
-    entry, command = starts_of(files, build.dockerfile, build.target)
-    base, _ = base_image(files, build.dockerfile, build.target)
-    if (entry and not _hands_over(files, entry)) or any(name in base for name in _WITHOUT_SHELL):
+    entry, command = read_entrypoint_and_cmd(files, build.dockerfile, build.target)
+    base, _ = read_base_image(files, build.dockerfile, build.target)
+    if (entry and not _is_passthrough_entrypoint(files, entry)) or any(name in base for name in _SHELL_LESS_IMAGES):
         return ""
     start = _FACTORY.sub(r"'\2'", shlex.join(draft.facts["command"]) if draft.facts.get("command") else command)
     return (
-        start if _PLAIN.fullmatch(start) and TOOLS.get(start[len(_wrapper(start)) :].split()[0]) in _MIGRATING else ""
+        start
+        if _SIMPLE_COMMAND.fullmatch(start)
+        and ECOSYSTEM_BY_EXECUTABLE.get(start[len(_wrapper(start)) :].split()[0]) in _SUPPORTED_ECOSYSTEMS
+        else ""
     )
 
 
-def _hands_over(files: Files, entry: str) -> bool:
-    """Whether all that an entry point does with a command is to start it. Others prepare what it needs."""
-    found = files.named((basename(entry),))
+def _is_passthrough_entrypoint(files: RepoFiles, entry: str) -> bool:
+    """Return whether an entrypoint only executes its arguments. Other entrypoints do their own setup."""
+    found = files.find_by_name((basename(entry),))
     script = (files.text(found[0]) or "")[:20_000] if len(found) == 1 else ""
-    starts = _STARTS.search(script) and "$1" not in script and not makes_tables(script)
-    return bool(starts or _INIT.fullmatch(entry))
+    starts = _EXEC_ARGUMENTS.search(script) and "$1" not in script and not runs_migrations(script)
+    return bool(starts or _INIT_PROCESS.fullmatch(entry))
 
 
-_STARTS = re.compile(r"^exec \"?\$@", re.MULTILINE)
-_INIT = re.compile(r"(?:\S{0,100}/)?(?:dumb-init|tini)(?: -\S{0,100})*")
+_EXEC_ARGUMENTS = re.compile(r"^exec \"?\$@", re.MULTILINE)
+_INIT_PROCESS = re.compile(r"(?:\S{0,100}/)?(?:dumb-init|tini)(?: -\S{0,100})*")

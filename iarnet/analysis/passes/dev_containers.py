@@ -1,85 +1,92 @@
-"""Containers that are no part of the application: developers work in them, or they look after all of a host's."""
+"""Containers that are not part of the application: development containers and host management tools."""
 
 import re
 from posixpath import basename
 
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.names import words
-from iarnet.analysis.services import split_image
-from iarnet.models.analysis import Warning
-from iarnet.models.container import Container
+from iarnet.analysis.backing_services import split_image_reference
+from iarnet.analysis.component_names import word_set
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.models.analysis import AnalysisWarning
+from iarnet.models.container import ContainerOptions
 
-_WAITS = re.compile(r"(?:\S*sh -l?c )?(?:exec )?(?:tail -[fF] /dev/null|sleep (?:infinity|inf|\d{5,})|cat)")
-_KEEPERS = words(
+_IDLE_COMMAND = re.compile(r"(?:\S*sh -l?c )?(?:exec )?(?:tail -[fF] /dev/null|sleep (?:infinity|inf|\d{5,})|cat)")
+_HOST_TOOLS = word_set(
     "autoheal cadvisor diun docker-gc docker-socket-proxy dozzle ofelia ouroboros portainer portainer-ce "
     "portainer-ee watchtower"
 )
-"""They end, or see nothing, without the engine's socket, which no repository gets."""
-_PROXIES = words(
+"""Tools that exit or see nothing without the Docker socket, which a repository is never given."""
+_DISCOVERY_PROXIES = word_set(
     "acme-companion caddy-docker-proxy docker-gen letsencrypt-nginx-proxy-companion nginx-proxy "
     "nginx-proxy-letsencrypt"
 )
-"""So do these, which lead to every container that has a name. Here the gateway does."""
+"""Proxies that discover containers through the Docker socket. The gateway replaces them."""
 _OLD_TRAEFIK = re.compile(r"(?:\S+/)?traefik:v?1[.-].*")
-"""The later ones can read what they need from a file."""
+"""Traefik 1. Later versions can read their routes from a file instead."""
 
 
-def leave_out(findings: Findings) -> None:
-    """What waits for developers starts its program instead, unless another component runs it already."""
-    for draft in [draft for draft in findings.drafts if _is_named(draft)]:
+def drop_dev_containers(app: AppDraft) -> None:
+    """Drop host management tools, asset watchers and idle development containers.
+
+    An idle container runs its project's start command instead, unless another component already runs the same build.
+    """
+    for draft in [draft for draft in app.drafts if _is_behind_discovery_proxy(draft)]:
         draft.facts.setdefault("publish", "auto")
-    for draft in [draft for draft in findings.drafts if _keeps_others(draft)]:
-        if not all(_keeps_others(other) for other in findings.drafts):
-            _remove(findings, draft, "looks after the containers of a whole host")
-    for draft in [draft for draft in findings.drafts if _makes_pages(findings, draft)]:
-        _remove(findings, draft, "makes styles and scripts anew while developers change them")
-    for draft in [draft for draft in findings.drafts if _waits(draft)]:
-        if any(_is_same(draft, other) for other in findings.drafts):
-            _remove(findings, draft, "only waits for developers to enter it")
+    for draft in [draft for draft in app.drafts if _is_host_tool(draft)]:
+        if not all(_is_host_tool(other) for other in app.drafts):
+            _remove(app, draft, "it manages all containers on a host")
+    for draft in [draft for draft in app.drafts if _is_asset_watcher(app, draft)]:
+        _remove(app, draft, "it rebuilds assets during development")
+    for draft in [draft for draft in app.drafts if _is_idle(draft)]:
+        if any(_runs_same_build(draft, other) for other in app.drafts):
+            _remove(app, draft, "it is an idle development container")
         else:
             del draft.facts["command"]
             draft.warn(
-                "waiting", f"{draft.name} only waits for developers to enter it; its program is started instead"
+                "idle-command-replaced",
+                f"{draft.name} is an idle development container. Its project's start command is used instead.",
             )
 
 
-def _keeps_others(draft: Draft) -> bool:
+def _is_host_tool(draft: ComponentDraft) -> bool:
     image = draft.facts.get("image") or ""
-    known = basename(split_image(image)[0]) in _KEEPERS | _PROXIES
+    known = basename(split_image_reference(image)[0]) in _HOST_TOOLS | _DISCOVERY_PROXIES
     return known or _OLD_TRAEFIK.fullmatch(image) is not None
 
 
-def _is_named(draft: Draft) -> bool:
-    """Whether such a proxy leads people to it, who would not find it otherwise."""
+def _is_behind_discovery_proxy(draft: ComponentDraft) -> bool:
+    """Return whether the component is reachable only through a proxy that discovers containers."""
     if any(port.publish != "no" for port in draft.facts.get("ports", ())):
         return False
-    container: Container = draft.facts.get("container", Container())
+    container: ContainerOptions = draft.facts.get("container", ContainerOptions())
     return "VIRTUAL_HOST" in draft.env or any(name.startswith("traefik.frontend.") for name in container.labels)
 
 
-def _makes_pages(findings: Findings, draft: Draft) -> bool:
-    """Into the developers' own folder, where nobody looks for them here: those of an image come with it."""
+def _is_asset_watcher(app: AppDraft, draft: ComponentDraft) -> bool:
+    """Return whether the component only builds assets into a developer's working directory.
+
+    In a deployment nothing reads them there; an image includes its own assets.
+    """
     command = " ".join(draft.facts.get("command", ()))[:1000]
-    alone = "build" in draft.facts and draft.facts.keys().isdisjoint(("ports", "volumes", "entrypoint"))
-    used = any(edge.to == draft.name for edge in findings.edges)
-    return bool(alone and not used and _MADE.search(command) and _OF_PAGES.search(command))
+    isolated = "build" in draft.facts and draft.facts.keys().isdisjoint(("ports", "volumes", "entrypoint"))
+    used = any(edge.to == draft.name for edge in app.edges)
+    return bool(isolated and not used and _BUILD_WORD.search(command) and _ASSET_WORD.search(command))
 
 
-_MADE = re.compile(r"(?<![\w./])(?:build|compile|watch)(?![\w./=])")
-_OF_PAGES = re.compile(r"(?<![\w./])(?:assets?|css|js|sass|scss|styles?|tailwind(?:css)?|webpack)(?![\w./=])")
+_BUILD_WORD = re.compile(r"(?<![\w./])(?:build|compile|watch)(?![\w./=])")
+_ASSET_WORD = re.compile(r"(?<![\w./])(?:assets?|css|js|sass|scss|styles?|tailwind(?:css)?|webpack)(?![\w./=])")
 
 
-def _waits(draft: Draft) -> bool:
+def _is_idle(draft: ComponentDraft) -> bool:
     command = " ".join(draft.facts.get("command", ()))
-    return bool(_WAITS.fullmatch(command)) and "build" in draft.facts and not draft.facts.get("entrypoint")
+    return bool(_IDLE_COMMAND.fullmatch(command)) and "build" in draft.facts and not draft.facts.get("entrypoint")
 
 
-def _is_same(draft: Draft, other: Draft) -> bool:
-    return other is not draft and other.build == draft.facts["build"] and not _waits(other)
+def _runs_same_build(draft: ComponentDraft, other: ComponentDraft) -> bool:
+    return other is not draft and other.build == draft.facts["build"] and not _is_idle(other)
 
 
-def _remove(findings: Findings, draft: Draft, why: str) -> None:
-    findings.drafts.remove(draft)
-    findings.edges = [edge for edge in findings.edges if draft.name not in (edge.from_, edge.to)]
-    message = f"{draft.name} {why}, and is left out"
-    findings.warnings.append(Warning(code="left-out", message=message, severity="info"))
+def _remove(app: AppDraft, draft: ComponentDraft, reason: str) -> None:
+    app.drafts.remove(draft)
+    app.edges = [edge for edge in app.edges if draft.name not in (edge.from_, edge.to)]
+    message = f"Skipped {draft.name}: {reason}."
+    app.warnings.append(AnalysisWarning(code="left-out", message=message, severity="info"))

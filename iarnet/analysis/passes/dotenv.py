@@ -1,56 +1,70 @@
-"""`.env`, which everybody makes from its example and no clone has: what it names are settings of the program beside
-it, and some programs end where it is missing."""
+"""Support for `.env`, which users create from an example and which is never committed.
+
+The example lists the project's environment variables, and some programs exit if the file is missing.
+"""
 
 from posixpath import dirname, join, normpath, relpath
 
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.declarations.stages import folder_of
-from iarnet.analysis.draft import Findings
-from iarnet.analysis.samples import beside, holds
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
+from iarnet.analysis.draft import AppDraft
+from iarnet.analysis.env_examples import is_usable_env_value, read_env_example
 from iarnet.models.component import EnvVar
-from iarnet.models.container import MAX_FILE_BYTES, File
+from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 
-_CODE = (".go", ".rs", ".py", ".js", ".ts", ".java", ".kt", ".cs")
-_NAMED = r"[\"'`]((?!NODE_ENV)[A-Z][A-Z0-9]{0,40}(?:_[A-Z0-9]{1,40}){1,9})[\"'`]"
-_LOADED = (
+_SOURCE_SUFFIXES = (".go", ".rs", ".py", ".js", ".ts", ".java", ".kt", ".cs")
+_QUOTED_ENV_NAME = r"[\"'`]((?!NODE_ENV)[A-Z][A-Z0-9]{0,40}(?:_[A-Z0-9]{1,40}){1,9})[\"'`]"
+_REQUIRED_DOTENV_LOAD = (
     r"\bgodotenv\.Load\(|\bdotenvy?\(\)\s{0,20}\.(?:unwrap|expect)\(|\bSetConfig(?:File|Name)\(\"(?:\./)?\.env\""
 )
 
-_TOLD = (
+_ENV_FILE_OPTION = (
     r"\"(?:start|prod)[\w:-]{0,40}\"\s{0,9}:\s{0,9}\"[^\"\n]{0,200}"
     r"(?:--env-file[= ]|\benv-cmd (?:-f|--file) )([\w./-]{1,80})"
 )
-"""Node and `env-cmd` end where the file is missing that their start script names."""
+"""An env file named in a start script. Node and `env-cmd` exit if it is missing."""
 
 
-def note(files: Files, findings: Findings) -> None:
-    """What the code names is read, however it asks for it: often through a function of its own."""
-    for draft in findings.drafts:
+def record_dotenv_variables(files: RepoFiles, app: AppDraft) -> None:
+    """Record each variable of the example file whose name appears as a string in the code.
+
+    This catches variables that are read through a project's own helper function.
+    """
+    for draft in app.drafts:
         if draft.profile is None or draft.root is None:
             continue
-        path, given = beside(files, draft)
-        unknown = given.keys() - draft.reads.keys() - draft.env.keys()
-        named = {match.groups[0] for match in files.grep(_NAMED, draft.root, _CODE)} if unknown else set()
-        for name in sorted(unknown & named):
-            draft.reads[name] = EnvVar(name=name, required=holds(name, given[name]))
-            draft.witness(Clue(f"env.{name}", "", path, confidence=0.7), "dotenv")
+        path, examples = read_env_example(files, draft)
+        unknown = examples.keys() - draft.env_reads.keys() - draft.env.keys()
+        in_source = (
+            {match.groups[0] for match in files.grep(_QUOTED_ENV_NAME, draft.root, _SOURCE_SUFFIXES)}
+            if unknown
+            else set()
+        )
+        for name in sorted(unknown & in_source):
+            draft.env_reads[name] = EnvVar(name=name, required=is_usable_env_value(name, examples[name]))
+            draft.add_evidence(FieldEvidence(f"env.{name}", "", path, confidence=0.7), "dotenv")
 
 
-def lay(files: Files, findings: Findings) -> None:
-    """For programs that insist on the file. Settings count more than what it says."""
-    for draft in findings.drafts:
+def add_dotenv_file(files: RepoFiles, app: AppDraft) -> None:
+    """Add a `.env` file for programs that fail without one. Environment variables take precedence over its values."""
+    for draft in app.drafts:
         build = draft.build
         if build is None or draft.profile is None or draft.root is None:
             continue
-        if any(True for _ in files.grep(_LOADED, draft.root, (".go", ".rs"))):
-            path, _ = beside(files, draft)
+        if any(
+            True
+            for _ in files.grep(_REQUIRED_DOTENV_LOAD, draft.root, (".go", ".rs"), literals=("dotenv", "SetConfig"))
+        ):
+            path, _ = read_env_example(files, draft)
             text = (files.text(path) or "") if path else ""
-            place = join(draft.facts.get("working_dir") or folder_of(files, build) or "/", ".env")
-            file = File(name="dotenv", path=place, value=text if len(text.encode()) <= MAX_FILE_BYTES else "")
+            container_path = join(draft.facts.get("working_dir") or read_image_workdir(files, build) or "/", ".env")
+            file = ContainerFile(
+                name="dotenv", path=container_path, value=text if len(text.encode()) <= MAX_FILE_BYTES else ""
+            )
             draft.add_file(file)
-        told = next(iter(files.grep(_TOLD, draft.root, ("package.json",))), None)
-        name = normpath(join(dirname(told.path), told.groups[0])) if told else ""
-        if told and not name.startswith("..") and not files.exists(name):
-            within = relpath(draft.root, build.context) if build.dockerfile_inline else ""
-            folder = draft.facts.get("working_dir") or join(folder_of(files, build) or "/", within)
-            draft.add_file(File(name="dotenv", path=normpath(join(folder, told.groups[0])), value=""))
+        script = next(iter(files.grep(_ENV_FILE_OPTION, draft.root, ("package.json",))), None)
+        name = normpath(join(dirname(script.path), script.groups[0])) if script else ""
+        if script and not name.startswith("..") and not files.exists(name):
+            subdirectory = relpath(draft.root, build.context) if build.dockerfile_inline else ""
+            directory = draft.facts.get("working_dir") or join(read_image_workdir(files, build) or "/", subdirectory)
+            draft.add_file(ContainerFile(name="dotenv", path=normpath(join(directory, script.groups[0])), value=""))

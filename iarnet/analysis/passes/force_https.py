@@ -1,53 +1,64 @@
-"""Applications that send everybody to HTTPS, as they expect somebody in front who has it for them.
+"""Applications that redirect every request to HTTPS because they expect a TLS-terminating proxy.
 
-Here that is the gateway, under names with a certificate, where it leads to HTTPS itself. Anywhere else nobody would
-get through: Rails can be told, and of others people are told.
+The gateway terminates TLS and redirects to HTTPS itself, but only on domains with a certificate. On any other
+address, such an application is unreachable. The redirect is disabled for Rails; other frameworks get a warning.
 """
 
 import re
 from posixpath import dirname, join, normpath
 
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.declarations.stages import folder_of
-from iarnet.analysis.defaults import SERVING
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.folders import aside
-from iarnet.models.container import File
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.component_defaults import SERVER_KINDS
+from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
+from iarnet.analysis.directory_roles import is_auxiliary_dir
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.models.container import ContainerFile
 
-_SETTINGS = "config/environments/production.rb"
-_INSISTS = re.compile(r"^[ \t]{0,40}(config\.(?:force|assume)_ssl)[ \t]{0,9}=[ \t]{0,9}true\b", re.MULTILINE)
-_LEADS = (
+_RAILS_PRODUCTION_CONFIG = "config/environments/production.rb"
+_RAILS_FORCE_SSL = re.compile(r"^[ \t]{0,40}(config\.(?:force|assume)_ssl)[ \t]{0,9}=[ \t]{0,9}true\b", re.MULTILINE)
+_REDIRECT_PATTERNS = (
     r"^[ \t]{0,40}(SECURE_SSL_REDIRECT)\s?=\s?(?:True|not DEBUG)\b",
     r"(redirect)\([^)\n]{0,40}(?:[\"'`]https://[\"'`]\s?\+\s?\(?|`https://\$\{)req(?:uest)?\b",
 )
-"""Django's setting, and what people write for Express."""
-_TEXT = """# Whoever comes by HTTPS is led there by the gateway.
+"""Django's redirect setting, and the common hand-written Express middleware."""
+_RAILS_INITIALIZER = """# The gateway terminates TLS and handles redirects to HTTPS.
 Rails.application.config.assume_ssl = false
 Rails.application.config.force_ssl = false
 """
 
 
-def answer_plainly(files: Files, findings: Findings) -> None:
-    """What is set when the application starts, after the settings that it comes with, holds."""
-    for draft in findings.drafts:
+def disable_https_redirect(files: RepoFiles, app: AppDraft) -> None:
+    """Disable the HTTPS redirect in Rails with an initializer, and warn about it in other frameworks.
+
+    Initializers run after the environment configuration, so they override it.
+    """
+    for draft in app.drafts:
         build = draft.build
-        path = normpath(join(draft.root or ".", _SETTINGS))
-        text = files.text(path) if build and draft.kind in SERVING and files.exists(path) else None
-        found = _INSISTS.search(text or "")
+        path = normpath(join(draft.root or ".", _RAILS_PRODUCTION_CONFIG))
+        text = files.text(path) if build and draft.kind in SERVER_KINDS and files.exists(path) else None
+        found = _RAILS_FORCE_SSL.search(text or "")
         if build and text and found:
-            file = File(
-                name="iarnet.rb", path=f"{folder_of(files, build)}/config/initializers/iarnet.rb", value=_TEXT
+            file = ContainerFile(
+                name="iarnet.rb",
+                path=f"{read_image_workdir(files, build)}/config/initializers/iarnet.rb",
+                value=_RAILS_INITIALIZER,
             )
             draft.add_file(file)
             line = text.count("\n", 0, found.start(1)) + 1
-            draft.witness(Clue("files", f"{found[1]} = false", path, line), "plainly")
-        elif draft.profile and draft.kind in SERVING:
-            _tell(files, draft)
+            draft.add_evidence(FieldEvidence("files", f"{found[1]} = false", path, line), "force_https")
+        elif draft.profile and draft.kind in SERVER_KINDS:
+            _warn_about_redirect(files, draft)
 
 
-def _tell(files: Files, draft: Draft) -> None:
-    matches = (match for one in _LEADS for match in files.grep(one, draft.root or ".", (".py", ".js", ".ts")))
-    first = next((match for match in matches if not aside(dirname(match.path))), None)
+def _warn_about_redirect(files: RepoFiles, draft: ComponentDraft) -> None:
+    matches = (
+        match
+        for pattern in _REDIRECT_PATTERNS
+        for match in files.grep(
+            pattern, draft.root or ".", (".py", ".js", ".ts"), literals=("SSL_REDIRECT", "https://")
+        )
+    )
+    first = next((match for match in matches if not is_auxiliary_dir(dirname(match.path))), None)
     if first:
-        message = f"{draft.name} leads people to HTTPS, which it has under a name only: `iarnet domains add --help`"
-        draft.warn("leads-to-https", message, first.path, first.line)
+        message = f"{draft.name} redirects to HTTPS, which requires a domain. See `iarnet domains add --help`."
+        draft.warn("https-redirect", message, first.path, first.line)

@@ -1,5 +1,7 @@
-"""Pages that call their server on their author's own machine, in code (`http://localhost:5000`) or by a setting that
-their build writes into them: for whoever visits them, nobody is there."""
+"""Static front ends that call their API at a localhost URL, which does not work in a visitor's browser.
+
+The URL is either in the code (`http://localhost:5000`) or in an environment variable that the build inlines.
+"""
 
 import json
 import re
@@ -7,144 +9,179 @@ from dataclasses import dataclass
 from posixpath import join
 from urllib.parse import urlsplit
 
-from iarnet.analysis import mentions
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.declarations.variables import env_file
-from iarnet.analysis.dockerfiles.static import serves_pages
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.edges import in_browser
-from iarnet.analysis.keys import is_placeholder
-from iarnet.analysis.names import words
+from iarnet.analysis import address_references
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import word_set
+from iarnet.analysis.declarations.interpolation import read_env_file
+from iarnet.analysis.dependency_edges import is_browser_env
+from iarnet.analysis.dockerfiles.static_site import is_static_site
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.generated_secrets import is_placeholder_value
 from iarnet.models.edge import Edge
 
 
 @dataclass(frozen=True)
-class Led:
-    """What the site's image leads to `server`: addresses with these ports on the author's machine, and `origins`,
-    where the author once deployed it. `sockets`: who has Socket.IO beside it."""
+class ApiProxyConfig:
+    """The API requests that a static site's image proxies to `server`.
 
-    server: Draft
+    Attributes:
+        ports: Ports of the localhost URLs to rewrite.
+        origins: Origins of earlier deployments of the API, also rewritten.
+        sockets: A separate Socket.IO server, if there is one.
+    """
+
+    server: ComponentDraft
     ports: tuple[int, ...]
     origins: tuple[str, ...] = ()
-    sockets: Draft | None = None
+    sockets: ComponentDraft | None = None
 
 
-def lead(files: Files, findings: Findings) -> None:
-    """Finds the server of each site whose image is generated, and tells the build an address that the image knows."""
-    for site in findings.drafts:
-        if site.kind != "static" or site.root is None or not serves_pages(site.recipe):
+def proxy_localhost_api_calls(files: RepoFiles, app: AppDraft) -> None:
+    """Find the back end of each static site with a generated image, and set build arguments to URLs it can proxy."""
+    for site in app.drafts:
+        if site.kind != "static" or site.root is None or not is_static_site(site.generated_dockerfile):
             continue
-        if site.facts.get("framework") in _GUIDES:
+        if site.facts.get("framework") in _DOC_GENERATORS:
             continue
-        spoken = {int(match.groups[1]) for match in mentions.at_home(files, findings, site)} - _VISITORS
-        sockets = _sockets(findings, site, spoken)
-        server = _server(findings, site, spoken, sockets)
+        called_ports = {
+            int(match.groups[1]) for match in address_references.find_localhost_urls(files, app, site)
+        } - _VISITOR_SIDE_PORTS
+        sockets = _find_socket_server(app, site, called_ports)
+        server = _find_backend(app, site, called_ports, sockets)
         if server is None or server.port is None:
             continue
-        settings = _settings(files, site, site.recipe, server.port)
-        for name, value in settings.items():
-            site.witness(Clue(f"env.{name}", value, site.root, confidence=0.7), "browsing")
-        others = [draft for draft in findings.drafts if draft not in (server, sockets)]
-        foreign = {draft.port for draft in others if draft.kind != "static"}
-        ports = (spoken | {urlsplit(value).port or server.port for value in settings.values()}) - foreign
-        origins = _deployed(files, site)
+        build_args = _api_url_build_args(files, site, site.generated_dockerfile, server.port)
+        for name, value in build_args.items():
+            site.add_evidence(FieldEvidence(f"env.{name}", value, site.root, confidence=0.7), "frontend_api_urls")
+        others = [draft for draft in app.drafts if draft not in (server, sockets)]
+        other_ports = {draft.port for draft in others if draft.kind != "static"}
+        ports = (called_ports | {urlsplit(value).port or server.port for value in build_args.values()}) - other_ports
+        origins = _previous_origins(files, site)
         if ports or origins:
-            site.write(_told(site.recipe, settings))
-            site.facts["led"] = Led(server, tuple(sorted(ports)), origins, sockets)
-            for each in filter(None, (server, sockets)):
-                findings.edges.append(Edge(from_=site.name, to=each.name, type="http", condition="healthy"))
+            site.set_dockerfile(_with_build_args(site.generated_dockerfile, build_args))
+            site.facts["api_proxy"] = ApiProxyConfig(server, tuple(sorted(ports)), origins, sockets)
+            for backend in filter(None, (server, sockets)):
+                app.edges.append(Edge(from_=site.name, to=backend.name, type="http", condition="healthy"))
 
 
-_GUIDES = ("docusaurus", "eleventy", "hexo", "vitepress", "vuepress")
-"""What stands there is to be read."""
+_DOC_GENERATORS = ("docusaurus", "eleventy", "hexo", "vitepress", "vuepress")
+"""Documentation generators. Localhost URLs in their content are examples, not API calls."""
 
 
-def _server(findings: Findings, site: Draft, spoken: set[int], sockets: Draft | None) -> Draft | None:
-    """The only program that answers beside the site; of several the one at whose port it is called."""
-    serving = [draft for draft in _serving(findings, site) if draft is not sockets]
-    found = [d for d in serving if d.port in spoken] or serving
+def _find_backend(
+    app: AppDraft, site: ComponentDraft, called_ports: set[int], sockets: ComponentDraft | None
+) -> ComponentDraft | None:
+    """Return the site's only back end or, if there are several, the only one whose port the site calls."""
+    serving = [draft for draft in _backends(app, site) if draft is not sockets]
+    found = [d for d in serving if d.port in called_ports] or serving
     return found[0] if len(found) == 1 else None
 
 
-def _sockets(findings: Findings, site: Draft, spoken: set[int]) -> Draft | None:
-    """Of several that the site calls the only one with Socket.IO, whose path nobody else has."""
-    called = [draft for draft in _serving(findings, site) if draft.port in spoken]
-    found = [draft for draft in called if draft.profile and "socket.io" in draft.profile.dependencies]
+def _find_socket_server(app: AppDraft, site: ComponentDraft, called_ports: set[int]) -> ComponentDraft | None:
+    """Return the only Socket.IO server among several called back ends. Its URL path is unique to it."""
+    called = [draft for draft in _backends(app, site) if draft.port in called_ports]
+    found = [draft for draft in called if "socket.io" in draft.dependencies]
     return found[0] if len(called) > 1 and len(found) == 1 else None
 
 
-def _serving(findings: Findings, site: Draft) -> list[Draft]:
-    programs = [d for d in findings.drafts if d is not site and d.root is not None and not d.service]
-    return [draft for draft in programs if draft.kind in ("web", "api") and draft.facts.get("ports")]
+def _backends(app: AppDraft, site: ComponentDraft) -> list[ComponentDraft]:
+    projects = [d for d in app.drafts if d is not site and d.root is not None and not d.service]
+    return [draft for draft in projects if draft.kind in ("web", "api") and draft.facts.get("ports")]
 
 
-_VISITORS = frozenset({1234, 7545, 8545, 9545, 11434})
-"""What visitors run themselves: LM Studio, Ganache, Ethereum's nodes, Ollama."""
+_VISITOR_SIDE_PORTS = frozenset({1234, 7545, 8545, 9545, 11434})
+"""Ports of software that visitors run locally: LM Studio, Ganache, Ethereum nodes and Ollama."""
 
 
-def _settings(files: Files, site: Draft, recipe: str, port: int) -> dict[str, str]:
-    """As in the file that people copy, or as it would be there. What the repository sets for its release stays, but
-    not the address of an older deployment of the server, nor one that asks for another."""
+def _api_url_build_args(files: RepoFiles, site: ComponentDraft, dockerfile: str, port: int) -> dict[str, str]:
+    """Return build arguments for the API URL variables: the example file's value, or the localhost equivalent.
+
+    A production value in the repository is kept, unless it is a placeholder or points to an earlier deployment of the
+    API.
+    """
     found = {}
-    for name in sorted(site.reads):
-        if not _names_server(name) or site.has(name) or f"\nARG {name}\n" not in recipe:
+    for name in sorted(site.env_reads):
+        if not _is_api_url_env(name) or site.has_env(name) or f"\nARG {name}\n" not in dockerfile:
             continue
-        given = [value for file in _FILES if (value := _given(files, site, file, name))]
-        settled = next((value for file in _FILES[:2] if (value := _given(files, site, file, name))), "")
-        if not settled or _is_home(settled) or is_placeholder(settled) or _HOSTED.match(settled):
-            path = urlsplit(next(iter(given), "")).path
-            found[name] = next((value for value in given if _is_home(value)), f"http://localhost:{port}{path}")
+        values = [value for file in _ENV_FILES if (value := _env_file_value(files, site, file, name))]
+        production_value = next(
+            (value for file in _ENV_FILES[:2] if (value := _env_file_value(files, site, file, name))), ""
+        )
+        if (
+            not production_value
+            or _is_localhost_url(production_value)
+            or is_placeholder_value(production_value)
+            or _HOSTING_PLATFORM_URL.match(production_value)
+        ):
+            path = urlsplit(next(iter(values), "")).path
+            found[name] = next(
+                (value for value in values if _is_localhost_url(value)), f"http://localhost:{port}{path}"
+            )
     return found
 
 
-_FILES = (".env.production", ".env", ".env.local", ".env.development", ".env.example", ".env.sample", ".env.template")
+_ENV_FILES = (
+    ".env.production",
+    ".env",
+    ".env.local",
+    ".env.development",
+    ".env.example",
+    ".env.sample",
+    ".env.template",
+)
 
 
-_HOSTED = re.compile(
+_HOSTING_PLATFORM_URL = re.compile(
     r"(?:https?|wss?)://[\w-]+(?:\.up)?\."
     r"(?:herokuapp\.com|onrender\.com|railway\.app|cyclic\.app|fly\.dev|glitch\.me|vercel\.app)\b"
 )
 
 
-_BASE = (
+_HOSTED_BASE_URL = (
     r"[\"'`](https://(?!cors-anywhere)[\w-]{1,60}(?:\.up)?\."
     r"(?:herokuapp\.com|onrender\.com|railway\.app|cyclic\.app|fly\.dev|glitch\.me))(?:/api(?:/v\d)?)?/?[\"'`]"
 )
-"""An address that paths are put behind. What belongs to others is mostly called by one path."""
+"""A base URL on a hosting platform. Third-party APIs are usually called with a full path instead."""
 
 
-def _deployed(files: Files, site: Draft) -> tuple[str, ...]:
-    """The only one of that kind in the site's code."""
-    found = {match.groups[0] for match in files.grep(_BASE, site.root or ".", _SCRIPTS)}
+def _previous_origins(files: RepoFiles, site: ComponentDraft) -> tuple[str, ...]:
+    """Return the origin of an earlier deployment of the API, if the site's code has exactly one."""
+    found = {
+        match.groups[0]
+        for match in files.grep(_HOSTED_BASE_URL, site.root or ".", _SCRIPT_SUFFIXES, literals=("https://",))
+    }
     return tuple(found) if len(found) == 1 else ()
 
 
-_SCRIPTS = (".js", ".jsx", ".ts", ".tsx", ".vue", ".svelte")
+_SCRIPT_SUFFIXES = (".js", ".jsx", ".ts", ".tsx", ".vue", ".svelte")
 
 
-def _given(files: Files, site: Draft, file: str, name: str) -> str:
-    known = env_file(files, join("" if site.root in (None, ".") else site.root, file), {}) or {}
+def _env_file_value(files: RepoFiles, site: ComponentDraft, file: str, name: str) -> str:
+    known = read_env_file(files, join("" if site.root in (None, ".") else site.root, file), {}) or {}
     return known.get(name) or ""
 
 
-def _is_home(value: str) -> bool:
+def _is_localhost_url(value: str) -> bool:
     return re.match(r"(?:https?|wss?)://(?:localhost|127\.0\.0\.1):\d{2,5}(?:/|$)", value) is not None
 
 
-def _names_server(name: str) -> bool:
-    """`VITE_API_BASE_URL`, `REACT_APP_SERVER`; no key, no version, and not where Create React App's own files are."""
+def _is_api_url_env(name: str) -> bool:
+    """Return whether a browser variable holds the API's URL, like `VITE_API_BASE_URL` or `REACT_APP_SERVER`.
+
+    Keys, versions and Create React App's `PUBLIC_URL` do not.
+    """
     parts = set(name.lower().split("_")) - {""}
-    return in_browser(name) and name != "PUBLIC_URL" and parts <= _WORDS and bool(parts & _ADDRESSES)
+    return is_browser_env(name) and name != "PUBLIC_URL" and parts <= _ALLOWED_WORDS and bool(parts & _ADDRESS_WORDS)
 
 
-_ADDRESSES = words("api backend endpoint origin server socket uri url ws")
-_WORDS = _ADDRESSES | words(
+_ADDRESS_WORDS = word_set("api backend endpoint origin server socket uri url ws")
+_ALLOWED_WORDS = _ADDRESS_WORDS | word_set(
     "app back base client dev end front frontend graphql http io main next ng node public react rest root service "
     "site vite vue web"
 )
 
 
-def _told(recipe: str, settings: dict[str, str]) -> str:
-    for name, value in settings.items():
-        recipe = recipe.replace(f"\nARG {name}\n", f"\nARG {name}={json.dumps(value)}\n", 1)
-    return recipe
+def _with_build_args(dockerfile: str, build_args: dict[str, str]) -> str:
+    for name, value in build_args.items():
+        dockerfile = dockerfile.replace(f"\nARG {name}\n", f"\nARG {name}={json.dumps(value)}\n", 1)
+    return dockerfile

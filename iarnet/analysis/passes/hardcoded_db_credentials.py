@@ -1,5 +1,7 @@
-"""A database that code looks for on its author's machine, with the login that it has there. The one that is made here
-has that login, and the generated image looks for it where it is."""
+"""Code with a hard-coded localhost database address and credentials.
+
+The added database is initialized with those credentials, and the generated image is patched to use its host name.
+"""
 
 import re
 from collections import defaultdict
@@ -7,41 +9,48 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from posixpath import relpath
 
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.dockerfiles.changes import changed
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.ecosystems.manifests import matches, sources
-from iarnet.analysis.logins import admit
-from iarnet.analysis.needs import wanted
-from iarnet.analysis.passes.schemas import called
-from iarnet.analysis.services import role
+from iarnet.analysis.backing_services import classify_connection_env
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.database_credentials import set_database_credentials
+from iarnet.analysis.dockerfiles.patches import patch_source_file
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.ecosystems.manifests import find_matches, list_source_files
+from iarnet.analysis.passes.sql_init_scripts import find_sql_database_name
+from iarnet.analysis.required_services import detect_required_services
 
-_CODE = {"javascript": (".js", ".mjs", ".cjs", ".ts", "config.json"), "php": (".php",)}
-_CODE |= {"typescript": _CODE["javascript"], "python": (".py",), "go": (".go",), "rust": (".rs",)}
-_SPEAKS = {
+_SOURCE_SUFFIXES = {"javascript": (".js", ".mjs", ".cjs", ".ts", "config.json"), "php": (".php",)}
+_SOURCE_SUFFIXES |= {
+    "typescript": _SOURCE_SUFFIXES["javascript"],
+    "python": (".py",),
+    "go": (".go",),
+    "rust": (".rs",),
+}
+_DRIVER_PATTERNS = {
     "mysql": re.compile(r"(?i)mysql|mariadb|\bnew PDO\b|\bDB_HOST\b"),
     "postgres": re.compile(r"(?i)postgres|pgsql|[\"']pg[\"']|\bpgx\b"),
     "mongo": re.compile(r"mongodb://"),
 }
-_HERE = r"(?:localhost|127\.0\.0\.1)"
-_ASSIGNED = re.compile(
+_LOCALHOST = r"(?:localhost|127\.0\.0\.1)"
+_ASSIGNMENT = re.compile(
     r"(?:\$|[\"']|\b)(\w{2,30})[\"']?\]?\s{0,20}(?:=>|:=|[:=,])\s{0,20}(?:\"([^\"\n]{0,100})\"|'([^'\n]{0,100})')"
 )
-"""`host: 'localhost'`, `$host = "localhost"`, `define('DB_HOST', 'localhost')`."""
-_IN_ORDER = re.compile(
-    rf"\bmysqli(?:_connect)?\(\s{{0,20}}[\"']({_HERE})[\"']\s{{0,9}},\s{{0,9}}[\"'](\w{{0,60}})[\"']\s{{0,9}},"
+"""An assignment such as `host: 'localhost'`, `$host = "localhost"` or `define('DB_HOST', 'localhost')`."""
+_MYSQLI_CALL = re.compile(
+    rf"\bmysqli(?:_connect)?\(\s{{0,20}}[\"']({_LOCALHOST})[\"']\s{{0,9}},\s{{0,9}}[\"'](\w{{0,60}})[\"']\s{{0,9}},"
     r"\s{0,9}[\"']([^\"'\n]{0,100})[\"'](?:\s{0,9},\s{0,9}[\"'](\w{0,60})[\"'])?"
 )
-_NAMED = re.compile(
-    rf"(?:mysql|pgsql):host=({_HERE})[^$]{{0,60}}?dbname=(\w{{1,60}})"
+_PDO_DSN = re.compile(
+    rf"(?:mysql|pgsql):host=({_LOCALHOST})[^$]{{0,60}}?dbname=(\w{{1,60}})"
     r"(?:[^$]{0,60}?[\"']\s{0,40},\s{0,40}[\"'](\w{0,60})[\"']\s{0,9},\s{0,40}[\"']([^\"'\n]{0,100})[\"'])?"
 )
-_SPACED = re.compile(rf"[\"'`](?=[^\"'`\n]{{0,200}}\bhost=({_HERE})\b)([^\"'`\n]{{1,300}})[\"'`]")
-_PAIR = re.compile(r"\b(host|user|password|dbname)=([^\s%]{1,100})")
-"""`host=localhost user=postgres password=secret dbname=shop`, as PostgreSQL's own library has it."""
-_DIALLED = re.compile(rf"[\"`](\w{{1,60}}):([^@\"`\n]{{0,100}})@tcp\(({_HERE})(?::\d+)?\)/(\w{{0,60}})")
-"""MySQL's driver for Go."""
-_ADDRESS = re.compile(rf"(?:mongodb|mysql|postgres(?:ql)?)://(?:(\w+):([^@/\s]+)@)?({_HERE})(?::\d+)?(?:/(\w+))?")
+_LIBPQ_STRING = re.compile(rf"[\"'`](?=[^\"'`\n]{{0,200}}\bhost=({_LOCALHOST})\b)([^\"'`\n]{{1,300}})[\"'`]")
+_LIBPQ_PAIR = re.compile(r"\b(host|user|password|dbname)=([^\s%]{1,100})")
+"""One pair of a libpq connection string: `host=localhost user=postgres password=secret dbname=shop`."""
+_GO_MYSQL_DSN = re.compile(rf"[\"`](\w{{1,60}}):([^@\"`\n]{{0,100}})@tcp\(({_LOCALHOST})(?::\d+)?\)/(\w{{0,60}})")
+"""A DSN of Go's MySQL driver."""
+_DATABASE_URL = re.compile(
+    rf"(?:mongodb|mysql|postgres(?:ql)?)://(?:(\w+):([^@/\s]+)@)?({_LOCALHOST})(?::\d+)?(?:/(\w+))?"
+)
 _PARTS = {
     **dict.fromkeys(("host", "hostname", "server", "servername"), "host"),
     **dict.fromkeys(("user", "username"), "user"),
@@ -51,96 +60,125 @@ _PARTS = {
 
 
 @dataclass
-class _Login:
-    """`places`: files with the lines that say where the database is."""
+class _HardcodedConnection:
+    """Credentials found in the code. `host_lines` maps each file to the lines that contain the database host."""
 
-    places: dict[str, set[int]]
+    host_lines: dict[str, set[int]]
     parts: dict[str, str]
 
 
-def log_in(files: Files, findings: Findings) -> None:
-    """Not where a setting says where the database is, nor where a compose file says who may log in."""
-    present = frozenset(draft.service.key for draft in findings.drafts if draft.service)
-    free = [draft for draft in findings.drafts if draft.inferred or ("build" in draft.facts and not findings.whole)]
-    made = {draft.service.key: draft for draft in free if draft.service}
-    for draft in list(findings.drafts):
+def adopt_hardcoded_credentials(files: RepoFiles, app: AppDraft) -> None:
+    """Give the database the credentials that are hard-coded in the source, and patch the host name.
+
+    This is skipped if the code reads the address from the environment or a Compose file declares the credentials.
+    """
+    present = frozenset(draft.service.key for draft in app.drafts if draft.service)
+    configurable = [
+        draft for draft in app.drafts if draft.inferred or ("build" in draft.facts and not app.declared_by)
+    ]
+    databases = {draft.service.key: draft for draft in configurable if draft.service}
+    for draft in list(app.drafts):
         build = draft.build
-        for service, _ in wanted(draft, present) if build and build.dockerfile_inline and draft.profile else ():
-            told = {role(name, service.prefixes) for name in draft.reads}
-            if service.key not in _SPEAKS or service.key not in made or {"url", "host", "address"} & told:
+        for service, _ in (
+            detect_required_services(draft, present) if build and build.dockerfile_inline and draft.profile else ()
+        ):
+            env_parts = {classify_connection_env(name, service.prefixes) for name in draft.env_reads}
+            if (
+                service.key not in _DRIVER_PATTERNS
+                or service.key not in databases
+                or {"url", "host", "address"} & env_parts
+            ):
                 continue
-            login = _read(files, draft, _SPEAKS[service.key])
-            if login.places and build:
-                given = {"database": called(files)} | login.parts
-                if _makes_its_own(files, made[service.key]):
-                    del given["database"]
-                admit(made[service.key], service.key, given)
-                host = made[service.key].name
-                for path, lines in login.places.items():
-                    draft.write(changed(draft.recipe, relpath(path, build.context), _edits(lines, host)))
-                path, lines = next(iter(login.places.items()))
-                draft.witness(Clue("database", f"localhost is {made[service.key].name}", path, min(lines)), "written")
+            hardcoded = _find_connection(files, draft, _DRIVER_PATTERNS[service.key])
+            if hardcoded.host_lines and build:
+                credentials = {"database": find_sql_database_name(files)} | hardcoded.parts
+                if _creates_own_database(files, databases[service.key]):
+                    del credentials["database"]
+                set_database_credentials(databases[service.key], service.key, credentials)
+                host = databases[service.key].name
+                for path, lines in hardcoded.host_lines.items():
+                    draft.set_dockerfile(
+                        patch_source_file(
+                            draft.generated_dockerfile, relpath(path, build.context), _sed_script(lines, host)
+                        )
+                    )
+                path, lines = next(iter(hardcoded.host_lines.items()))
+                draft.add_evidence(
+                    FieldEvidence(
+                        "database", f"localhost replaced with {databases[service.key].name}", path, min(lines)
+                    ),
+                    "hardcoded_db_credentials",
+                )
 
 
-def _makes_its_own(files: Files, database: Draft) -> bool:
-    """An image of the repository's may come with a script that gives up where the database is there already."""
-    own = "build" in database.facts and database.root is not None
-    return own and any(True for _ in files.grep(r"\b(?:CREATE DATABASE|create database)\b", database.root or "."))
+def _creates_own_database(files: RepoFiles, database: ComponentDraft) -> bool:
+    """Return whether the repository's database image has an init script that fails if the database exists."""
+    from_repository = "build" in database.facts and database.root is not None
+    return from_repository and any(
+        True for _ in files.grep(r"\b(?:CREATE DATABASE|create database)\b", database.root or ".")
+    )
 
 
-def _read(files: Files, draft: Draft, speaks: re.Pattern[str]) -> _Login:
-    """The first file that says something counts; of a list of environments the last, which is for production."""
-    login = _Login(defaultdict(set), {})
-    suffixes = _CODE.get(str(draft.facts.get("language")), ())
-    for path in sources(files, draft.root or ".", suffixes, ("package.json", "composer.json")):
+def _find_connection(
+    files: RepoFiles, draft: ComponentDraft, driver_pattern: re.Pattern[str]
+) -> _HardcodedConnection:
+    """Collect the credentials from the first file that has any.
+
+    In a JSON list of environments the last one wins, since it is usually production.
+    """
+    hardcoded = _HardcodedConnection(defaultdict(set), {})
+    suffixes = _SOURCE_SUFFIXES.get(str(draft.facts.get("language")), ())
+    for path in list_source_files(files, draft.root or ".", suffixes, ("package.json", "composer.json")):
         text = (files.text(path) or "")[:200_000]
-        if not re.search(_HERE, text) or not speaks.search(text):
+        if ("localhost" not in text and "127.0.0.1" not in text) or not driver_pattern.search(text):
             continue
-        found = list(_said(text))
-        for part, value, at in found:
-            if part == "host" and re.fullmatch(_HERE, value):
-                login.places[path].add(text.count("\n", 0, at) + 1)
-        if path in login.places and not login.parts:
+        found = list(_connection_parts(text))
+        for part, value, offset in found:
+            if part == "host" and re.fullmatch(_LOCALHOST, value):
+                hardcoded.host_lines[path].add(text.count("\n", 0, offset) + 1)
+        if path in hardcoded.host_lines and not hardcoded.parts:
             ordered = found if path.endswith(".json") else reversed(found)
-            login.parts = {part: value for part, value, _ in ordered}
-    return login
+            hardcoded.parts = {part: value for part, value, _ in ordered}
+    return hardcoded
 
 
-def _said(text: str) -> Iterator[tuple[str, str, int]]:
-    """Part of a login, its value and where it is."""
+def _connection_parts(text: str) -> Iterator[tuple[str, str, int]]:
+    """Yield each connection part in the text as (part, value, offset)."""
     for expression, parts in (
-        (_IN_ORDER, ("host", "user", "password", "database")),
-        (_NAMED, ("host", "database", "user", "password")),
-        (_DIALLED, ("user", "password", "host", "database")),
-        (_ADDRESS, ("user", "password", "host", "database")),
+        (_MYSQLI_CALL, ("host", "user", "password", "database")),
+        (_PDO_DSN, ("host", "database", "user", "password")),
+        (_GO_MYSQL_DSN, ("user", "password", "host", "database")),
+        (_DATABASE_URL, ("user", "password", "host", "database")),
     ):
-        for found in matches(expression, text):
+        for found in find_matches(expression, text):
             yield from ((p, found[i], found.start(i)) for i, p in enumerate(parts, 1) if found[i] is not None)
-    for found in matches(_SPACED, text):
-        yield from ((_PARTS[pair[1]], pair[2], found.start(2) + pair.start()) for pair in _PAIR.finditer(found[2]))
-    assigned = list(_assigned(text))
-    logins = [at for part, _, at in assigned if part != "host"]
-    for part, value, at in assigned:
-        if part != "host" or any(abs(at - other) < _NEAR for other in logins):
-            yield part, value, at
+    for found in find_matches(_LIBPQ_STRING, text):
+        yield from (
+            (_PARTS[pair[1]], pair[2], found.start(2) + pair.start()) for pair in _LIBPQ_PAIR.finditer(found[2])
+        )
+    assigned = list(_assigned_parts(text))
+    credential_offsets = [offset for part, _, offset in assigned if part != "host"]
+    for part, value, offset in assigned:
+        if part != "host" or any(abs(offset - other) < _MAX_HOST_DISTANCE for other in credential_offsets):
+            yield part, value, offset
 
 
-_NEAR = 300
-"""Characters. Elsewhere a host is where the program itself listens."""
+_MAX_HOST_DISTANCE = 300
+"""Maximum distance in characters from a host to a credential. Any other host is the server's own bind address."""
 
 
-def _assigned(text: str) -> Iterator[tuple[str, str, int]]:
-    for found in matches(_ASSIGNED, text):
+def _assigned_parts(text: str) -> Iterator[tuple[str, str, int]]:
+    for found in find_matches(_ASSIGNMENT, text):
         name = found[1].lower().replace("_", "")
-        plain = re.sub(r"^(?:db|mysql|database)(?=.)", "", name)
-        part = "database" if plain == "name" != name else _PARTS.get(name) or _PARTS.get(plain)
+        unprefixed = re.sub(r"^(?:db|mysql|database)(?=.)", "", name)
+        part = "database" if unprefixed == "name" != name else _PARTS.get(name) or _PARTS.get(unprefixed)
         line = text[text.rfind("\n", 0, found.start()) + 1 : found.start()]
-        if part and not (part == "host" and (name == "hostname" or _LISTENS.search(line))):
+        if part and not (part == "host" and (name == "hostname" or _LISTEN_CALL.search(line))):
             yield part, found[2] if found[2] is not None else found[3], found.start(1)
 
 
-_LISTENS = re.compile(r"\b(?:run|listen|serve)\w{0,9}\(")
+_LISTEN_CALL = re.compile(r"\b(?:run|listen|serve)\w{0,9}\(")
 
 
-def _edits(lines: set[int], host: str) -> str:
+def _sed_script(lines: set[int], host: str) -> str:
     return "; ".join(f"{line}s/localhost/{host}/g; {line}s/127[.]0[.]0[.]1/{host}/g" for line in sorted(lines))

@@ -1,87 +1,100 @@
-"""Neighbours that the code of a server looks for on its author's machine (`http://localhost:8082`): its generated
-image looks for them where they are, unless a setting says it."""
+"""Server code that calls other components at a hard-coded localhost address, such as `http://localhost:8082`."""
 
 import re
 from collections import defaultdict
 from posixpath import basename, relpath
 
-from iarnet.analysis import mentions
-from iarnet.analysis.base import Clue, Files, Match
-from iarnet.analysis.dockerfiles.changes import changed
-from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis import address_references
+from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
+from iarnet.analysis.component_names import word_set
+from iarnet.analysis.dependency_edges import add_edge_from_match
+from iarnet.analysis.dockerfiles.patches import patch_source_file
+from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.node.frameworks import FRAMEWORKS
-from iarnet.analysis.edges import refer
-from iarnet.analysis.kafka import reached_at
-from iarnet.analysis.names import words
+from iarnet.analysis.kafka_listeners import find_advertised_kafka_port
 from iarnet.models.component import Port
 
-MAX_LINES = 200
-_LOCAL = r"\b(?:localhost|127\.0\.0\.1):(\d{2,5})\b"
-_CODE = (".js", ".mjs", ".cjs", ".ts", ".py", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".cs", ".properties",
-         ".yml", ".yaml", ".toml", ".json")  # fmt: skip
-_ASIDE = words("test tests __tests__ docs examples fixtures e2e mocks static public assets wwwroot .github k8s")
-_OTHERS = re.compile(
+_MAX_LINES = 200
+_LOCALHOST_PORT = r"\b(?:localhost|127\.0\.0\.1):(\d{2,5})\b"
+_SOURCE_SUFFIXES = (
+    ".js", ".mjs", ".cjs", ".ts", ".py", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".cs", ".properties", ".yml",
+    ".yaml", ".toml", ".json",
+)  # fmt: skip
+_SKIPPED_DIRS = word_set(
+    "test tests __tests__ docs examples fixtures e2e mocks static public assets wwwroot .github k8s"
+)
+_SKIPPED_FILES = re.compile(
     r"compose|package(?:-lock)?\.json|launchSettings|openapi|swagger|tsconfig|\.config\.[cm]?[jt]s|\.(?:spec|test)\."
 )
-_OF_VISITORS = re.compile(r"(?i)\bcors|origin|redirect|callback|front_?end|client_?url|issuer|^\s*(?://|#|\*)")
-"""What their browsers are told, or what two programs only compare."""
-_SETTING = re.compile(r"\b[A-Z][A-Z0-9_]{2,60}\b")
-_PAGES = frozenset(framework.name for framework in FRAMEWORKS if framework.pages)
+_SKIPPED_LINES = re.compile(r"(?i)\bcors|origin|redirect|callback|front_?end|client_?url|issuer|^\s*(?://|#|\*)")
+"""Lines to leave alone: comments, URLs meant for browsers, and values that are only compared."""
+_ENV_NAME = re.compile(r"\b[A-Z][A-Z0-9_]{2,60}\b")
+_FRONTEND_FRAMEWORKS = frozenset(framework.name for framework in FRAMEWORKS if framework.serves_html)
 
 
-def find_neighbours(files: Files, findings: Findings) -> None:
-    """By the port that only one of them has there: its own, or the one that is declared for the machine."""
-    for draft in findings.drafts:
+def rewrite_localhost_urls(files: RepoFiles, app: AppDraft) -> None:
+    """Patch localhost addresses in the generated image to the component that uses the port, and add an edge.
+
+    The port must identify exactly one component, as its container port or its declared host port. Lines that mention
+    an environment variable that is set are left alone.
+    """
+    for draft in app.drafts:
         build = draft.build
         if not (build and build.dockerfile_inline and draft.profile) or draft.kind == "static":
             continue
-        if draft.facts.get("framework") in _PAGES:  # Nobody knows which of their code runs in a browser.
+        if draft.facts.get("framework") in _FRONTEND_FRAMEWORKS:  # Some of their code runs in the browser.
             continue
         edits: dict[str, list[str]] = defaultdict(list)
-        for match in _said(files, findings, draft)[:MAX_LINES]:
-            found = _at(findings, draft, int(match.groups[0]), match.text)
+        for match in _localhost_matches(files, app, draft)[:_MAX_LINES]:
+            found = _resolve_port(app, draft, int(match.groups[0]), match.text)
             if found:
                 target, port = found
-                edits[match.path].append(_edit(match, f"{target.name}:{port}"))
-                clue = Clue("neighbour", f"{match.groups[0]} is {target.name}", match.path, match.line, 0.8)
-                draft.witness(clue, "neighbours")
-                refer(findings, draft, target, match)
-        recipe = build.dockerfile_inline
+                edits[match.path].append(_sed_command(match, f"{target.name}:{port}"))
+                origin = FieldEvidence(
+                    "dependency", f"port {match.groups[0]} belongs to {target.name}", match.path, match.line, 0.8
+                )
+                draft.add_evidence(origin, "localhost_service_urls")
+                add_edge_from_match(app, draft, target, match)
+        dockerfile = build.dockerfile_inline
         for path, commands in edits.items():
-            recipe = changed(recipe, relpath(path, build.context), "; ".join(dict.fromkeys(commands)))
-        draft.write(recipe)
+            dockerfile = patch_source_file(
+                dockerfile, relpath(path, build.context), "; ".join(dict.fromkeys(commands))
+            )
+        draft.set_dockerfile(dockerfile)
 
 
-def _said(files: Files, findings: Findings, draft: Draft) -> list[Match]:
+def _localhost_matches(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -> list[GrepMatch]:
     return [
         match
-        for match in files.grep(_LOCAL, draft.root or ".", _CODE)
-        if _ASIDE.isdisjoint(match.path.split("/"))
-        and not _OTHERS.search(basename(match.path))
-        and not _OF_VISITORS.search(match.text)
-        and not any(draft.has(name) for name in _SETTING.findall(match.text))
-        and mentions.owner(findings, match.path) is draft
+        for match in files.grep(
+            _LOCALHOST_PORT, draft.root or ".", _SOURCE_SUFFIXES, literals=("localhost:", "127.0.0.1:")
+        )
+        if _SKIPPED_DIRS.isdisjoint(match.path.split("/"))
+        and not _SKIPPED_FILES.search(basename(match.path))
+        and not _SKIPPED_LINES.search(match.text)
+        and not any(draft.has_env(name) for name in _ENV_NAME.findall(match.text))
+        and address_references.find_owning_component(app, match.path) is draft
     ]
 
 
-def _at(findings: Findings, source: Draft, port: int, line: str) -> tuple[Draft, int] | None:
+def _resolve_port(app: AppDraft, source: ComponentDraft, port: int, line: str) -> tuple[ComponentDraft, int] | None:
     if source.port == port:
         return None
-    others = [
-        (draft, each) for draft in findings.drafts if draft is not source for each in draft.facts.get("ports", ())
-    ]
-    found = [(draft, each) for draft, each in others if port in (each.port, each.host_port) and _answers(draft)]
+    others = [(draft, each) for draft in app.drafts if draft is not source for each in draft.facts.get("ports", ())]
+    found = [(draft, each) for draft, each in others if port in (each.port, each.host_port) and _is_backend(draft)]
     declared = [(draft, each) for draft, each in found if each.host_port == port]
-    said = [(draft, each) for draft, each in others if draft.service and draft.service.key in line.lower()]
-    chosen: list[tuple[Draft, Port]] = next((each for each in (declared, found, said) if len(each) == 1), [])
-    return (chosen[0][0], reached_at(chosen[0][0]) or chosen[0][1].port) if chosen else None
+    named_in_line = [(draft, each) for draft, each in others if draft.service and draft.service.key in line.lower()]
+    chosen: list[tuple[ComponentDraft, Port]] = next(
+        (each for each in (declared, found, named_in_line) if len(each) == 1), []
+    )
+    return (chosen[0][0], find_advertised_kafka_port(chosen[0][0]) or chosen[0][1].port) if chosen else None
 
 
-def _answers(draft: Draft) -> bool:
-    """Whether servers ask it: of a site they only know where it is."""
-    return draft.kind != "static" and draft.facts.get("framework") not in _PAGES
+def _is_backend(draft: ComponentDraft) -> bool:
+    """Return whether servers call this component. They only refer to a front end's address."""
+    return draft.kind != "static" and draft.facts.get("framework") not in _FRONTEND_FRAMEWORKS
 
 
-def _edit(match: Match, address: str) -> str:
+def _sed_command(match: GrepMatch, address: str) -> str:
     port = match.groups[0]
     return rf"{match.line}s/\(localhost\|127[.]0[.]0[.]1\):{port}\b/{address}/g"

@@ -1,32 +1,35 @@
-"""Files that PHP pages need and no clone has, as Git ignores them: those with a password, for example."""
+"""PHP includes that are missing from the repository, typically Git-ignored configuration files with passwords."""
 
 from itertools import islice
 from posixpath import basename
 
-from iarnet.analysis.base import Files, Match
-from iarnet.analysis.draft import Findings
+from iarnet.analysis.base import GrepMatch, RepoFiles
+from iarnet.analysis.draft import AppDraft
 
-_INCLUDED = r"\b(?:include|require)(?:_once)?\b[\s(]{0,9}(?:__DIR__\s?\.\s?)?[\"']([^\"'$:]{2,200}\.php)[\"']"
-_ASKED_FOR = r"\b(?:file_exists|is_file|is_readable)\([^\"'\n]{0,60}[\"']([^\"'$:]{2,200}\.php)[\"']"
-"""Before it is included, if it is there."""
-_MOST = 5
+_PHP_INCLUDE = r"\b(?:include|require)(?:_once)?\b[\s(]{0,9}(?:__DIR__\s?\.\s?)?[\"']([^\"'$:]{2,200}\.php)[\"']"
+_EXISTENCE_CHECK = r"\b(?:file_exists|is_file|is_readable)\([^\"'\n]{0,60}[\"']([^\"'$:]{2,200}\.php)[\"']"
+"""An existence check, which makes the include optional."""
+_MAX_WARNINGS = 5
 
 
-def tell(files: Files, findings: Findings) -> None:
-    """A warning for each. Whoever knows what was in it can add it, or say it by settings."""
-    for draft in findings.drafts:
+def warn_about_missing_files(files: RepoFiles, app: AppDraft) -> None:
+    """Warn about each included file that is missing, so the user can add it or use environment variables instead."""
+    for draft in app.drafts:
         if draft.profile is None or draft.facts.get("language") != "php":
             continue
-        lacking: dict[str, Match] = {}
-        spared = {match.groups[0] for match in files.grep(_ASKED_FOR, draft.root or ".", (".php",))}
-        for match in files.grep(_INCLUDED, draft.root or ".", (".php",)):
+        missing: dict[str, GrepMatch] = {}
+        optional = {
+            match.groups[0]
+            for match in files.grep(_EXISTENCE_CHECK, draft.root or ".", (".php",), literals=(".php",))
+        }
+        for match in files.grep(_PHP_INCLUDE, draft.root or ".", (".php",), literals=(".php",)):
             name = match.groups[0].lstrip("./\\")
             if (
                 "vendor/" not in name
-                and match.groups[0] not in spared
-                and not files.named((basename(name.replace("\\", "/")),))
+                and match.groups[0] not in optional
+                and not files.find_by_name((basename(name.replace("\\", "/")),))
             ):
-                lacking.setdefault(name, match)
-        for name, match in islice(lacking.items(), _MOST):
-            message = f"{draft.name}: {basename(match.path)} includes {name}, which is not in the repository"
+                missing.setdefault(name, match)
+        for name, match in islice(missing.items(), _MAX_WARNINGS):
+            message = f"{draft.name}: {basename(match.path)} includes {name}, which is not in the repository."
             draft.warn("missing-file", message, match.path, match.line)

@@ -1,74 +1,130 @@
-"""Programs that put the address of their MongoDB together themselves, from its parts or with the name of the database
-behind it. Few write what a login would need there; the database that is made for them suits them."""
+"""Authentication and replica set configuration of an added MongoDB, matched to how its clients connect.
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.connections import SOURCES
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.mongodb_replica_set import open_to_all, replicate, transacts
-from iarnet.analysis.service_table import Service
-from iarnet.analysis.services import role
-from iarnet.analysis.uses import connects, continues
+Some clients assemble the URL from parts or append the database name, and few of those include what authentication
+needs.
+"""
+
+from iarnet.analysis.backing_services import classify_connection_env
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.database_credentials import set_database_credentials
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.javascript_env_usage import find_connection_url_env, find_mongo_base_url_env
+from iarnet.analysis.service_catalog import BackingService
+from iarnet.analysis.service_connections import SOURCE_SUFFIXES
+from iarnet.models.component import HealthCheck
+
+_TRANSACTION_CALL = r"\b(startTransaction|withTransaction|start_transaction|with_transaction)\("
+_PRISMA_PROVIDER = r"\bprovider\s{0,9}=\s{0,9}\"(mongodb)\""
+_REPLICA_SET_CONFIG = "{_id: 'rs0', members: [{_id: 0, host: '127.0.0.1:27017'}]}"
+_INITIATE_SCRIPT = (
+    f"if (!db.hello().isWritablePrimary) {{ try {{ rs.initiate({_REPLICA_SET_CONFIG}) }} catch (e) {{}} quit(1) }}"
+)
 
 
-def suit(files: Files, findings: Findings) -> None:
-    """Without a password in the address there is none. With one, the user is looked for in the database that the
-    address names, unless it says `authSource`: then that is `admin`, where the image makes its first user."""
-    for database in findings.drafts:
+def match_mongodb_auth(files: RepoFiles, app: AppDraft) -> None:
+    """Configure each added MongoDB so that the URLs its clients build can connect.
+
+    If a URL has no password, authentication is disabled. With a password but no `authSource`, MongoDB looks up the
+    user in the URL's database, so that is set to `admin`, where the image creates its first user. Clients that use
+    transactions get a replica set.
+    """
+    for database in app.drafts:
         if database.service is None or database.service.key != "mongo" or not database.inferred:
             continue
-        found = [findings.get(edge.from_) for edge in findings.edges if edge.to == database.name]
-        users = [user for user in found if user]
-        for user in users:
-            _suit(files, user, database, database.service)
-        if any(transacts(files, user) for user in users):
-            _replicated(files, users, database, database.service)
+        found = [app.get(edge.from_) for edge in app.edges if edge.to == database.name]
+        clients = [client for client in found if client]
+        for client in clients:
+            _match_client(files, client, database, database.service)
+        if any(_uses_transactions(files, client) for client in clients):
+            _try_replica_set(files, clients, database, database.service)
 
 
-def _replicated(files: Files, users: list[Draft], database: Draft, service: Service) -> None:
-    """Who isn't told to stay there asks such a database where it is, and hears of its own loopback. So there is none
-    where somebody puts the address together without that option."""
-    if any(continues(files, user) or _parts(files, user, service)[1] for user in users):
+def _try_replica_set(
+    files: RepoFiles, clients: list[ComponentDraft], database: ComponentDraft, service: BackingService
+) -> None:
+    """Enable the replica set, unless a client builds its own URL and so cannot be given `directConnection`.
+
+    Without that option, a client discovers the member's address, which is the database's own loopback address.
+    """
+    if any(
+        find_mongo_base_url_env(files, client) or _connection_env(files, client, service)[1] for client in clients
+    ):
         return
-    replicate(database)
-    for user in users:
-        for name in _parts(files, user, service)[0]:
-            user.set(name, f"mongodb://{database.name}:{service.port}/app?directConnection=true")
+    _enable_replica_set(database)
+    for client in clients:
+        for name in _connection_env(files, client, service)[0]:
+            client.set_default_env(name, f"mongodb://{database.name}:{service.port}/app?directConnection=true")
 
 
-def _parts(files: Files, user: Draft, service: Service) -> tuple[set[str], set[str]]:
-    """The settings with a whole address, and where there are none those with the parts of one."""
-    parts = {name: part for name in user.reads if (part := role(name, service.prefixes))}
-    whole = {*connects(files, user, "mongo"), *(name for name, part in parts.items() if part == "url")}
-    return whole, set(parts.values()) if "host" in parts.values() and not whole else set()
+def _connection_env(files: RepoFiles, client: ComponentDraft, service: BackingService) -> tuple[set[str], set[str]]:
+    """Return the variables that hold a full URL and, if there are none, the connection parts that the code reads."""
+    parts = {name: part for name in client.env_reads if (part := classify_connection_env(name, service.prefixes))}
+    url_env = {
+        *find_connection_url_env(files, client, "mongo"),
+        *(name for name, part in parts.items() if part == "url"),
+    }
+    return url_env, set(parts.values()) if "host" in parts.values() and not url_env else set()
 
 
-def _suit(files: Files, user: Draft, database: Draft, service: Service) -> None:
-    bare = continues(files, user)
-    whole, composed = _parts(files, user, service)
-    if bare or (composed and "password" not in composed):
-        open_to_all(database)
-    elif composed and not _says_where(files, user):
+def _match_client(
+    files: RepoFiles, client: ComponentDraft, database: ComponentDraft, service: BackingService
+) -> None:
+    base_url_env = find_mongo_base_url_env(files, client)
+    url_env, url_parts = _connection_env(files, client, service)
+    if base_url_env or (url_parts and "password" not in url_parts):
+        _disable_auth(database)
+    elif url_parts and not _sets_auth_source(files, client):
         database.env.pop("MONGO_INITDB_DATABASE", None)
-        database.set("MONGO_INITDB_DATABASE", "admin")
-    for name in bare:
-        user.set(name, f"mongodb://{database.name}:{service.port}")
-    if not whole and not composed:
-        _tell_of_cluster(files, user, database.name)
+        database.set_default_env("MONGO_INITDB_DATABASE", "admin")
+    for name in base_url_env:
+        client.set_default_env(name, f"mongodb://{database.name}:{service.port}")
+    if not url_env and not url_parts:
+        _warn_about_atlas_cluster(files, client, database.name)
 
 
-def _tell_of_cluster(files: Files, user: Draft, made: str) -> None:
-    """Whose data is there, only its owner knows."""
-    found = files.grep(_CLUSTER, user.root or ".", SOURCES)
+def _warn_about_atlas_cluster(files: RepoFiles, client: ComponentDraft, database_name: str) -> None:
+    """Warn about a hard-coded Atlas cluster. It is not replaced, since it may hold the user's data."""
+    found = files.grep(_ATLAS_URL, client.root or ".", SOURCE_SUFFIXES, literals=("mongodb+srv://",))
     if match := next((match for match in found if match.text.strip()[:1] not in "/#*"), None):
         message = (
-            f"{user.name} keeps its data at {match.groups[0]}, as its code says, and not in {made}; "
-            f"with the address in a setting, such as MONGODB_URI, it would use {made}"
+            f"{client.name} has the hard-coded database host {match.groups[0]} and does not use {database_name}. "
+            f"To use {database_name}, read the URL from an environment variable such as MONGODB_URI."
         )
-        user.warn("database-elsewhere", message, match.path, match.line)
+        client.warn("external-database", message, match.path, match.line)
 
 
-_CLUSTER = r"[\"'`]mongodb\+srv://(?:[^\s\"'`@]{1,200}@)?([\w.-]{1,100}\.mongodb\.net)\b"
+_ATLAS_URL = r"[\"'`]mongodb\+srv://(?:[^\s\"'`@]{1,200}@)?([\w.-]{1,100}\.mongodb\.net)\b"
 
 
-def _says_where(files: Files, user: Draft) -> bool:
-    return any(True for _ in files.grep(r"\b(authSource)\b", user.root or ".", SOURCES))
+def _sets_auth_source(files: RepoFiles, client: ComponentDraft) -> bool:
+    return any(
+        True for _ in files.grep(r"\b(authSource)\b", client.root or ".", SOURCE_SUFFIXES, literals=("authSource",))
+    )
+
+
+def _uses_transactions(files: RepoFiles, client: ComponentDraft) -> bool:
+    """Return whether a client uses MongoDB transactions. Prisma uses them for almost every write."""
+    root = client.root or "."
+    found = [
+        *files.grep(_PRISMA_PROVIDER, root, (".prisma",)),
+        *files.grep(_TRANSACTION_CALL, root, SOURCE_SUFFIXES, literals=("ransaction(",)),
+    ]
+    return bool(found)
+
+
+def _disable_auth(database: ComponentDraft) -> None:
+    """Run MongoDB without authentication. Only the application's own components share its network."""
+    set_database_credentials(database, "mongo", {})
+    database.set_default_env("MONGO_INITDB_DATABASE", "app")
+
+
+def _enable_replica_set(database: ComponentDraft) -> None:
+    """Run MongoDB as a single-member replica set, which transactions require.
+
+    The first health check initiates the set, since nothing else could. Authentication is off because it would also
+    require a key file. See https://www.mongodb.com/docs/manual/replication/.
+    """
+    _disable_auth(database)
+    database.facts["command"] = ("mongod", "--replSet", "rs0")
+    command = ("mongosh", "--quiet", "--eval", _INITIATE_SCRIPT)
+    database.facts["health"] = HealthCheck(type="command", command=command, interval_s=30.0, timeout_s=15.0)

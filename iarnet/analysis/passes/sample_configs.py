@@ -1,48 +1,61 @@
-"""Files that no clone has and people make from a sample, as the instructions say: "copy `config.dist.php` to
-`data/config.php`"."""
+"""Configuration files that the documentation tells users to create from a sample.
+
+For example: "copy `config.dist.php` to `data/config.php`".
+"""
 
 import re
 from posixpath import basename, normpath
 
-from iarnet.analysis.base import Clue, Files
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.analysis.ecosystems.manifests import join, names
+from iarnet.analysis.base import FieldEvidence, RepoFiles
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
 
-_MARKS = re.compile(r"</?\w{1,10}>|\]\([^()\s]{1,300}\)|[\[`*\"']")
-"""Of a link, its text is left."""
-_COPIED = re.compile(
+_MARKUP = re.compile(r"</?\w{1,10}>|\]\([^()\s]{1,300}\)|[\[`*\"']")
+"""HTML and Markdown markup to strip. A link's text is kept."""
+_COPY_INSTRUCTION = re.compile(
     r"\b(?:copy|cp|duplicate|mv|rename)\s(?:-\w{1,9}\s)?(?:the\s)?(?:file\s)?([\w./-]{3,100})\s(?:file\s)?"
     r"(?:(?:to|as|into)\s)?([\w./-]{3,100})",
     re.IGNORECASE,
 )
-_SAMPLE = re.compile(r"(?<![a-z])(?:default|dist|example|sample|template|tmpl)(?![a-z])", re.IGNORECASE)
-_LENGTH = 100_000
+_SAMPLE_WORD = re.compile(r"(?<![a-z])(?:default|dist|example|sample|template|tmpl)(?![a-z])", re.IGNORECASE)
+_MAX_DOC_LENGTH = 100_000
 
 
-def copy_samples(files: Files, findings: Findings) -> None:
-    """Where the image is generated. `.env` is read as settings instead."""
-    for draft in findings.drafts:
+def copy_sample_configs(files: RepoFiles, app: AppDraft) -> None:
+    """Copy each documented sample file in the generated image. `.env` files become variables instead."""
+    for draft in app.drafts:
         if draft.profile and draft.user:
-            for source, target in _told(files, draft).items():
-                draft.prepare(f"RUN cp {source} {target} && chown {draft.user} {target}")
+            for source, target in _documented_copies(files, draft).items():
+                draft.add_build_step(f"RUN cp {source} {target} && chown {draft.user} {target}")
 
 
-def _told(files: Files, draft: Draft) -> dict[str, str]:
+def _documented_copies(files: RepoFiles, draft: ComponentDraft) -> dict[str, str]:
     found: dict[str, str] = {}
     root = draft.root or "."
-    for name in sorted(names(files, root)):
+    for name in sorted(list_file_names(files, root)):
         if name.lower().startswith(("readme", "install")):
-            text = _MARKS.sub("", (files.text(join(root, name)) or "")[:_LENGTH])
-            for source, target in _COPIED.findall(text):
+            text = _MARKUP.sub("", (files.text(join_path(root, name)) or "")[:_MAX_DOC_LENGTH])
+            for source, target in _COPY_INSTRUCTION.findall(text):
                 source, target = normpath(source), normpath(target.rstrip("."))
-                if _is_made(files, root, source, target) and source not in found:
+                if _is_sample_copy(files, root, source, target) and source not in found:
                     found[source] = target
-                    draft.witness(Clue("files", f"{target} from {source}", join(root, name)), "guided")
+                    draft.add_evidence(
+                        FieldEvidence("files", f"{target} from {source}", join_path(root, name)), "sample_configs"
+                    )
     return found
 
 
-def _is_made(files: Files, root: str, source: str, target: str) -> bool:
-    sample, plain = basename(source), basename(target)
+def _is_sample_copy(files: RepoFiles, root: str, source: str, target: str) -> bool:
+    sample, target_name = basename(source), basename(target)
     inside = not source.startswith(("/", "..")) and not target.startswith(("/", ".."))
-    named = _SAMPLE.search(sample) and "." in plain and not _SAMPLE.search(plain) and not plain.startswith(".env")
-    return bool(inside and named) and files.exists(join(root, source)) and not files.begins(join(root, target))
+    named = (
+        _SAMPLE_WORD.search(sample)
+        and "." in target_name
+        and not _SAMPLE_WORD.search(target_name)
+        and not target_name.startswith(".env")
+    )
+    return (
+        bool(inside and named)
+        and files.exists(join_path(root, source))
+        and not files.has_prefix(join_path(root, target))
+    )

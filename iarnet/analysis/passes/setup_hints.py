@@ -1,42 +1,65 @@
-"""What only whoever deploys a program knows, and it can be told: who signs in at first, and how people reach it."""
+"""Hints about environment variables that only the user can set: the initial admin account and the public URL."""
 
-from iarnet.analysis.base import Files, Match
-from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis.base import GrepMatch, RepoFiles
+from iarnet.analysis.draft import AppDraft, ComponentDraft
 
-_CODE = (".go", ".rs", ".py", ".js", ".ts", ".java", ".kt", ".cs", ".rb", ".php", ".ex", ".exs", ".yml", ".toml")
-_WHO = r"[\"'`{]((?:[A-Z0-9]{1,30}_){0,4}ADMIN_(?:USER(?:NAME)?|LOGIN|E?MAIL|PASS(?:WORD)?)|CREATE_ADMIN)[\"'`}:]"
-_WHERE = r"[\"'`]((?!INTERNAL)(?:[A-Z0-9]{1,30}_){0,4}(?:APP|SITE|ROOT|EXTERNAL|INSTANCE|PUBLIC)_?URL)[\"'`]"
-_ELSEWHERE = ("MYSQL_", "POSTGRES_", "KEYCLOAK_", "NEXT_PUBLIC_", "VITE_", "REACT_APP_")
-"""Settings of services, and of pages."""
-_MOST = 4
+_SOURCE_SUFFIXES = (
+    ".go",
+    ".rs",
+    ".py",
+    ".js",
+    ".ts",
+    ".java",
+    ".kt",
+    ".cs",
+    ".rb",
+    ".php",
+    ".ex",
+    ".exs",
+    ".yml",
+    ".toml",
+)
+_ADMIN_ENV = (
+    r"[\"'`{]((?:[A-Z0-9]{1,30}_){0,4}ADMIN_(?:USER(?:NAME)?|LOGIN|E?MAIL|PASS(?:WORD)?)|CREATE_ADMIN)[\"'`}:]"
+)
+_PUBLIC_URL_ENV = r"[\"'`]((?!INTERNAL)(?:[A-Z0-9]{1,30}_){0,4}(?:APP|SITE|ROOT|EXTERNAL|INSTANCE|PUBLIC)_?URL)[\"'`]"
+_SKIPPED_PREFIXES = ("MYSQL_", "POSTGRES_", "KEYCLOAK_", "NEXT_PUBLIC_", "VITE_", "REACT_APP_")
+"""Prefixes of variables that belong to backing services or to browser code."""
+_MAX_VARIABLES = 4
 
 
-def ask(files: Files, findings: Findings) -> None:
-    """How to say it, where nobody has. A page to sign in is of no use without a user, nor is a link to `localhost` to
-    people at other machines."""
-    for draft in findings.drafts:
+def warn_about_admin_and_url_env(files: RepoFiles, app: AppDraft) -> None:
+    """Warn about unset admin account and public URL variables, and show the overrides that set them.
+
+    A login page is useless without an account, and links to `localhost` do not work from other machines.
+    """
+    for draft in app.drafts:
         if draft.profile is None or draft.kind not in ("web", "api") or draft.root is None:
             continue
-        who, where = _named(files, draft, _WHO), _named(files, draft, _WHERE)
-        if any("PASS" in name for name in who):
-            _tell(draft, "first-user", "can make its first user when it starts, if you say who that is", who)
-        if where:
-            _tell(
-                draft, "own-address", "puts its address into links: say it if people come from other machines", where
+        admin_env, url_env = (
+            _find_unset_env(files, draft, _ADMIN_ENV, "ADMIN"),
+            _find_unset_env(files, draft, _PUBLIC_URL_ENV, "URL"),
+        )
+        if any("PASS" in name for name in admin_env):
+            _warn(
+                draft, "admin-account-env", "can create an admin account at startup. To enable this, pass", admin_env
             )
+        if url_env:
+            _warn(draft, "public-url-env", "uses its own URL in links. For access from other machines, pass", url_env)
 
 
-def _named(files: Files, draft: Draft, expression: str) -> dict[str, Match]:
-    """Nothing where one of them is set."""
-    found = {match.groups[0]: match for match in files.grep(expression, draft.root or ".", _CODE) if _counts(match)}
-    return {} if any(draft.has(name) for name in found) else found
+def _find_unset_env(files: RepoFiles, draft: ComponentDraft, expression: str, literal: str) -> dict[str, GrepMatch]:
+    """Return the matching variables by name, or nothing if any of them is already set."""
+    matches = files.grep(expression, draft.root or ".", _SOURCE_SUFFIXES, literals=(literal,))
+    found = {match.groups[0]: match for match in matches if _is_relevant(match)}
+    return {} if any(draft.has_env(name) for name in found) else found
 
 
-def _counts(match: Match) -> bool:
-    return "test" not in match.path.lower() and not match.groups[0].startswith(_ELSEWHERE)
+def _is_relevant(match: GrepMatch) -> bool:
+    return "test" not in match.path.lower() and not match.groups[0].startswith(_SKIPPED_PREFIXES)
 
 
-def _tell(draft: Draft, code: str, message: str, found: dict[str, Match]) -> None:
-    given = " ".join(f"--set {draft.name}.env.{name}=…" for name in sorted(found)[:_MOST])
+def _warn(draft: ComponentDraft, code: str, message: str, found: dict[str, GrepMatch]) -> None:
+    options = " ".join(f"--set {draft.name}.env.{name}=…" for name in sorted(found)[:_MAX_VARIABLES])
     first = next(iter(found.values()))
-    draft.warn(code, f"{draft.name} {message}: {given}", first.path, first.line)
+    draft.warn(code, f"{draft.name} {message}: {options}", first.path, first.line)

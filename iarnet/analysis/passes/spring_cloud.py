@@ -1,37 +1,37 @@
-"""Spring Cloud's servers, which its programs look for on their own machine where nobody says otherwise."""
+"""Spring Cloud's Eureka registry and config server, which clients look for on localhost by default."""
 
 import json
 from typing import Any
 
-from iarnet.analysis.draft import Draft, Findings
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.draft import AppDraft, ComponentDraft
 
-_REGISTRY = ("spring-cloud-starter-netflix-eureka-client", "spring-cloud-starter-netflix-eureka-server")
-_CONFIGURATION = ("spring-cloud-starter-config", "spring-cloud-config-server")
+_EUREKA_LIBRARIES = ("spring-cloud-starter-netflix-eureka-client", "spring-cloud-starter-netflix-eureka-server")
+_CONFIG_LIBRARIES = ("spring-cloud-starter-config", "spring-cloud-config-server")
 
 
-def find_each_other(findings: Findings) -> None:
-    """Each is told where the registry is and what it is called itself: others find it by what it says there."""
-    for draft in findings.drafts:
-        registry = _server(findings, draft, *_REGISTRY)
+def configure_spring_cloud_clients(_files: RepoFiles, app: AppDraft) -> None:
+    """Point Spring Cloud clients at the registry and the config server.
+
+    Each client also gets its own host name, because others find it by the name that it registers.
+    """
+    for draft in app.drafts:
+        registry = _find_server(app, draft, *_EUREKA_LIBRARIES)
         if registry and not any(
             name.upper().startswith(("EUREKA_CLIENT", "EUREKA_INSTANCE", "EUREKA.")) for name in draft.env
         ):
             zone = f"http://{registry.name}:{registry.port}/eureka/"
-            # As JSON: the key `defaultZone` is lost in the name of a setting.
+            # JSON is needed because an environment variable name cannot preserve the case of `defaultZone`.
             settings: dict[str, Any] = {"client": {"serviceUrl": {"defaultZone": zone}}}
-            draft.set(
+            draft.set_default_env(
                 "SPRING_APPLICATION_JSON", json.dumps({"eureka": settings | {"instance": {"hostname": draft.name}}})
             )
-        if configuration := _server(findings, draft, *_CONFIGURATION):
-            address = f"http://{configuration.name}:{configuration.port}"
-            draft.set("SPRING_CLOUD_CONFIG_URI", address)
-            draft.set("SPRING_CONFIG_IMPORT", f"optional:configserver:{address}")
+        if config_server := _find_server(app, draft, *_CONFIG_LIBRARIES):
+            address = f"http://{config_server.name}:{config_server.port}"
+            draft.set_default_env("SPRING_CLOUD_CONFIG_URI", address)
+            draft.set_default_env("SPRING_CONFIG_IMPORT", f"optional:configserver:{address}")
 
 
-def _server(findings: Findings, draft: Draft, client: str, server: str) -> Draft | None:
-    found = [other for other in findings.drafts if _depends(other, server) and other.port]
-    return found[0] if len(found) == 1 and found[0] is not draft and _depends(draft, client) else None
-
-
-def _depends(draft: Draft, name: str) -> bool:
-    return draft.profile is not None and name in draft.profile.dependencies
+def _find_server(app: AppDraft, draft: ComponentDraft, client: str, server: str) -> ComponentDraft | None:
+    found = [other for other in app.drafts if server in other.dependencies and other.port]
+    return found[0] if len(found) == 1 and found[0] is not draft and client in draft.dependencies else None

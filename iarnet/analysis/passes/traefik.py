@@ -1,5 +1,7 @@
-"""Traefik finds its routes in the labels of containers, for which it asks the engine. No repository may do that: here
-it is given the same as a file (https://doc.traefik.io/traefik/reference/routing-configuration/other-providers/docker).
+"""Conversion of Traefik's Docker labels to a file provider configuration.
+
+Traefik normally reads container labels through the Docker socket, which a repository is never given. See
+https://doc.traefik.io/traefik/reference/routing-configuration/other-providers/docker.
 """
 
 import re
@@ -8,110 +10,118 @@ from typing import Any
 
 import yaml
 
-from iarnet.analysis import services
-from iarnet.analysis.base import Files
-from iarnet.analysis.declarations.yaml_tree import Node, load
-from iarnet.analysis.draft import Draft, Findings
-from iarnet.models.analysis import Warning
+from iarnet.analysis import backing_services
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import EnvVar, Port
-from iarnet.models.container import MAX_FILE_BYTES, Container, File
+from iarnet.models.container import MAX_FILE_BYTES, ContainerFile, ContainerOptions
 
-Tree = dict[str, Any]
+_ConfigTree = dict[str, Any]
 
-_ROUTES = File(name="labels.yaml", path="/etc/traefik/labels.yaml", value="")
-_ASKS = re.compile(r"--providers\.docker\b", re.IGNORECASE)
-_READS = re.compile(r"--providers\.file\b", re.IGNORECASE)
-_SETTING = "TRAEFIK_PROVIDERS_"
-_CONFIGURATION = re.compile(r"/(etc/traefik/)?traefik\.ya?ml")
-_NUMBERED = re.compile(r"(.+)\[(\d{1,3})\]")
+_ROUTES_FILE = ContainerFile(name="labels.yaml", path="/etc/traefik/labels.yaml", value="")
+_DOCKER_PROVIDER_OPTION = re.compile(r"--providers\.docker\b", re.IGNORECASE)
+_FILE_PROVIDER_OPTION = re.compile(r"--providers\.file\b", re.IGNORECASE)
+_PROVIDER_ENV_PREFIX = "TRAEFIK_PROVIDERS_"
+_CONFIG_PATH = re.compile(r"/(etc/traefik/)?traefik\.ya?ml")
+_INDEXED_KEY = re.compile(r"(.+)\[(\d{1,3})\]")
 
 
-def prepare(files: Files, findings: Findings) -> None:
-    """Before the code is looked at: where labels say that a component listens, it is declared to. Traefik is told to
-    read a file, which `route` fills."""
-    for draft in findings.drafts:
+def use_traefik_file_provider(files: RepoFiles, app: AppDraft) -> None:
+    """Declare the ports that Traefik labels name, and switch Traefik from the Docker provider to a file.
+
+    This must run before the source code is inspected. `write_traefik_routes` fills in the file later.
+    """
+    for draft in app.drafts:
         ports = draft.facts.get("ports", ())
-        said = [value for path, value in _labels(draft) if path[-2:] == ["server", "port"]]
-        labelled = {int(value) for value in said if re.fullmatch(r"[1-9][0-9]{0,4}", value)}
-        new = sorted(labelled - {port.port for port in ports})
+        port_labels = [value for path, value in _routing_labels(draft) if path[-2:] == ["server", "port"]]
+        labeled = {int(value) for value in port_labels if re.fullmatch(r"[1-9][0-9]{0,4}", value)}
+        new = sorted(labeled - {port.port for port in ports})
         if new:
             draft.facts["ports"] = (*ports, *(Port(port=port) for port in new if port < 65536))
-        if _is_traefik(draft) and (_by_options(draft) or _by_settings(draft) or _by_file(files, draft)):
-            draft.add_file(_ROUTES)
-            message = f"{draft.name} finds the labels of the other components in a file, not by asking the engine"
-            draft.warnings.append(Warning(code="labels-as-file", message=message, severity="info"))
+        if _is_traefik(draft) and (
+            _switch_in_command(draft) or _switch_in_env(draft) or _switch_in_config_file(files, draft)
+        ):
+            draft.add_file(_ROUTES_FILE)
+            message = f"{draft.name} reads the other components' labels from a file instead of the Docker socket."
+            draft.warnings.append(AnalysisWarning(code="labels-as-file", message=message, severity="info"))
 
 
-def route(findings: Findings) -> None:
-    """Once every component's port is known."""
-    for draft in findings.drafts:
+def write_traefik_routes(_files: RepoFiles, app: AppDraft) -> None:
+    """Write the routes from all components' labels to Traefik's file. Every component's port must be known."""
+    for draft in app.drafts:
         files = draft.facts.get("files", ())
-        if _ROUTES not in files:
+        if _ROUTES_FILE not in files:
             continue
-        found: Tree = {}
-        for other in findings.drafts:
-            _add(found, other)
-        text = yaml.safe_dump(_listed(found), sort_keys=False)
-        others = tuple(file for file in files if file != _ROUTES)
+        found: _ConfigTree = {}
+        for other in app.drafts:
+            _add_routes(found, other)
+        text = yaml.safe_dump(_indexed_keys_to_lists(found), sort_keys=False)
+        others = tuple(file for file in files if file != _ROUTES_FILE)
         if len(text.encode()) > MAX_FILE_BYTES:
-            draft.warn("labels-too-long", f"{draft.name} does not find the labels of the others: they are too long")
+            draft.warn(
+                "labels-too-long",
+                f"{draft.name} gets no routes: the other components' labels exceed the file size limit.",
+            )
             draft.facts["files"] = others
         else:
-            draft.facts["files"] = (*others, _ROUTES.model_copy(update={"value": text}))
+            draft.facts["files"] = (*others, _ROUTES_FILE.model_copy(update={"value": text}))
 
 
-def _is_traefik(draft: Draft) -> bool:
-    return services.split_image(draft.facts.get("image") or "")[0].split("/")[-1] == "traefik"
+def _is_traefik(draft: ComponentDraft) -> bool:
+    return backing_services.split_image_reference(draft.facts.get("image") or "")[0].split("/")[-1] == "traefik"
 
 
-def _by_options(draft: Draft) -> bool:
-    """On its command line."""
+def _switch_in_command(draft: ComponentDraft) -> bool:
+    """Switch providers on the command line. Return whether anything changed."""
     for name in ("command", "entrypoint"):
-        given = draft.facts.get(name) or ()
-        kept = tuple(word for word in given if not _ASKS.match(word))
-        if kept != given and not any(_READS.match(word) for word in given):
-            draft.facts[name] = (*kept, f"--providers.file.filename={_ROUTES.path}")
+        arguments = draft.facts.get(name) or ()
+        remaining = tuple(word for word in arguments if not _DOCKER_PROVIDER_OPTION.match(word))
+        if remaining != arguments and not any(_FILE_PROVIDER_OPTION.match(word) for word in arguments):
+            draft.facts[name] = (*remaining, f"--providers.file.filename={_ROUTES_FILE.path}")
             return True
     return False
 
 
-def _by_settings(draft: Draft) -> bool:
-    asks = [name for name in draft.env if name.upper().startswith(f"{_SETTING}DOCKER")]
-    if not asks or any(name.upper().startswith(f"{_SETTING}FILE") for name in draft.env):
+def _switch_in_env(draft: ComponentDraft) -> bool:
+    """Switch providers in the environment. Return whether anything changed."""
+    docker_env = [name for name in draft.env if name.upper().startswith(f"{_PROVIDER_ENV_PREFIX}DOCKER")]
+    if not docker_env or any(name.upper().startswith(f"{_PROVIDER_ENV_PREFIX}FILE") for name in draft.env):
         return False
-    for name in asks:
+    for name in docker_env:
         del draft.env[name]
-    reads = f"{_SETTING}FILE_FILENAME"
-    draft.env[reads] = EnvVar(name=reads, value=_ROUTES.path)
+    file_env = f"{_PROVIDER_ENV_PREFIX}FILE_FILENAME"
+    draft.env[file_env] = EnvVar(name=file_env, value=_ROUTES_FILE.path)
     return True
 
 
-def _by_file(files: Files, draft: Draft) -> bool:
-    """In a file of the repository, which is replaced by one that says the same but for this."""
-    for source, target in draft.facts.get("baked", ()):
-        if _CONFIGURATION.fullmatch(target):
-            said = _plain(load(files, source))
-            providers = said.get("providers") if isinstance(said, dict) else None
+def _switch_in_config_file(files: RepoFiles, draft: ComponentDraft) -> bool:
+    """Switch providers in a copy of the mounted configuration file. Return whether anything changed."""
+    for source, target in draft.facts.get("bind_mounts", ()):
+        if _CONFIG_PATH.fullmatch(target):
+            config = _to_plain_value(load_yaml(files, source))
+            providers = config.get("providers") if isinstance(config, dict) else None
             if isinstance(providers, dict) and "docker" in providers and "file" not in providers:
                 del providers["docker"]
-                providers["file"] = {"filename": _ROUTES.path}
-                text = yaml.safe_dump(said, sort_keys=False)
+                providers["file"] = {"filename": _ROUTES_FILE.path}
+                text = yaml.safe_dump(config, sort_keys=False)
                 if len(text) < MAX_FILE_BYTES:
-                    changed = File(name="traefik.yaml", path=target, value=text)
+                    changed = ContainerFile(name="traefik.yaml", path=target, value=text)
                     draft.add_file(changed)
                     return True
     return False
 
 
-def _plain(node: Node) -> Any:
+def _to_plain_value(node: YamlNode) -> Any:
     if isinstance(node.value, dict):
-        return {name: _plain(value) for name, value in node.value.items()}
-    return [_plain(item) for item in node.value] if isinstance(node.value, list) else node.value
+        return {name: _to_plain_value(value) for name, value in node.value.items()}
+    return [_to_plain_value(item) for item in node.value] if isinstance(node.value, list) else node.value
 
 
-def _labels(draft: Draft) -> Iterator[tuple[list[str], str]]:
-    """Those that lead to the component: the words of each name after `traefik`, and its value."""
-    container: Container = draft.facts.get("container", Container())
+def _routing_labels(draft: ComponentDraft) -> Iterator[tuple[list[str], str]]:
+    """Yield the component's routing labels as (key segments after `traefik`, value)."""
+    container: ContainerOptions = draft.facts.get("container", ContainerOptions())
     labels = {name.lower(): (name, value) for name, value in container.labels.items()}
     if labels.get("traefik.enable", ("", ""))[1].lower() == "false":
         return
@@ -119,23 +129,26 @@ def _labels(draft: Draft) -> Iterator[tuple[list[str], str]]:
         if re.match(r"traefik\.(http|tcp|udp)\.(routers|services|middlewares)\.[^.]+\.", lower):
             path = name.split(".")
             words = [word.lower() for word in path]
-            keeps = words[2] == "middlewares"  # names of headers
+            keep_case = words[2] == "middlewares"  # header names keep their case
             yield (
-                [words[1], words[2], path[3], *(path[4:] if keeps else words[4:])],
+                [words[1], words[2], path[3], *(path[4:] if keep_case else words[4:])],
                 value.replace("@docker", "@file"),
             )
 
 
-def _add(found: Tree, draft: Draft) -> None:
-    """A container without a service of its own has one by its first port; its routers lead to the first."""
-    mine: Tree = {}
-    for path, value in _labels(draft):
-        _put(mine, path, value)
-    for protocol, sections in mine.items():
+def _add_routes(found: _ConfigTree, draft: ComponentDraft) -> None:
+    """Add a component's routes.
+
+    Without a service it gets one on its first port; routers default to the first service.
+    """
+    component_config: _ConfigTree = {}
+    for path, value in _routing_labels(draft):
+        _set_nested(component_config, path, value)
+    for protocol, sections in component_config.items():
         services = sections.setdefault("services", {draft.name: {}})
         for name in list(services):
-            balancer = _below(services[name], "loadbalancer")
-            server = _below(balancer, "server")
+            balancer = _subtree(services[name], "loadbalancer")
+            server = _subtree(balancer, "server")
             del balancer["server"]
             port = server.get("port", draft.port)
             url = server.get("url") or f"{server.get('scheme', 'http')}://{draft.name}:{port}"
@@ -148,31 +161,31 @@ def _add(found: Tree, draft: Draft) -> None:
             found.setdefault(protocol, {}).setdefault(section, {}).update(named)
 
 
-def _below(tree: Tree, name: str) -> Tree:
-    """What is there and no tree is none of Traefik's words."""
+def _subtree(tree: _ConfigTree, name: str) -> _ConfigTree:
+    """Return the subtree `name`, replacing any scalar there, which would be invalid for Traefik."""
     if not isinstance(tree.get(name), dict):
         tree[name] = {}
-    below: Tree = tree[name]
-    return below
+    subtree: _ConfigTree = tree[name]
+    return subtree
 
 
-def _put(tree: Tree, path: list[str], value: str) -> None:
-    """`tls=true` says nothing more where `tls.certresolver=…` does, too."""
-    *above, last = path
-    for word in above:
-        tree = _below(tree, word)
+def _set_nested(tree: _ConfigTree, path: list[str], value: str) -> None:
+    """Set a nested value. `tls=true` is redundant next to `tls.certresolver=…` and is dropped."""
+    *parents, last = path
+    for word in parents:
+        tree = _subtree(tree, word)
     tree.setdefault(last, value)
 
 
-def _listed(tree: Any) -> Any:
-    """`domains[0]` and `domains[1]` are a list."""
+def _indexed_keys_to_lists(tree: Any) -> Any:
+    """Convert indexed keys such as `domains[0]` and `domains[1]` to lists."""
     if not isinstance(tree, dict):
         return tree
-    found: Tree = {}
+    found: _ConfigTree = {}
     for name, value in tree.items():
-        numbered = _NUMBERED.fullmatch(name)
+        numbered = _INDEXED_KEY.fullmatch(name)
         if numbered:
-            found.setdefault(numbered[1], []).append(_listed(value))
+            found.setdefault(numbered[1], []).append(_indexed_keys_to_lists(value))
         else:
-            found[name] = _listed(value)
+            found[name] = _indexed_keys_to_lists(value)
     return found

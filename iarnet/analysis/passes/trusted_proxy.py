@@ -1,18 +1,23 @@
-"""Who comes by HTTPS reaches a program through the gateway, which says so in a header. Gunicorn and Uvicorn believe
-it from their own machine alone unless a setting allows others. Django refuses every form otherwise, and links that
-other programs make lead away from HTTPS."""
+"""Trust in the gateway's `X-Forwarded-*` headers.
 
-from iarnet.analysis.defaults import SERVING
-from iarnet.analysis.draft import Findings
+The gateway terminates TLS and reports that in a header, which Gunicorn and Uvicorn accept only from localhost by
+default. Without it, Django rejects every form submission and other frameworks generate plain HTTP links.
+"""
 
-_ALLOWED = "FORWARDED_ALLOW_IPS"
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_defaults import SERVER_KINDS
+from iarnet.analysis.draft import AppDraft
+
+_TRUSTED_IPS_ENV = "FORWARDED_ALLOW_IPS"
 _FRAMEWORKS = ("django", "fastapi", "starlette")
 
 
-def trust_gateway(findings: Findings) -> None:
-    """Where the image is the repository's own; generated ones have it
-    (https://docs.gunicorn.org/en/stable/settings.html#forwarded-allow-ips)."""
-    for draft in findings.drafts:
+def trust_forwarded_headers(_files: RepoFiles, app: AppDraft) -> None:
+    """Set `FORWARDED_ALLOW_IPS` for Python servers with their own Dockerfile; generated ones already set it.
+
+    See https://docs.gunicorn.org/en/stable/settings.html#forwarded-allow-ips.
+    """
+    for draft in app.drafts:
         build = draft.build
-        if draft.kind in SERVING and draft.facts.get("framework") in _FRAMEWORKS and build and build.dockerfile:
-            draft.set(_ALLOWED, "*")
+        if draft.kind in SERVER_KINDS and draft.facts.get("framework") in _FRAMEWORKS and build and build.dockerfile:
+            draft.set_default_env(_TRUSTED_IPS_ENV, "*")

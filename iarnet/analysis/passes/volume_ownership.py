@@ -1,34 +1,42 @@
-"""Volumes of programs without the rights of root: a new one belongs to root where the image has no such folder."""
+"""Volume ownership for non-root processes. A new volume belongs to root unless its directory exists in the image."""
 
 from shlex import quote
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.declarations.stages import Stage, stage_of
-from iarnet.analysis.draft import Findings
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.declarations.dockerfile.stages import DockerfileStage, find_dockerfile_stage
+from iarnet.analysis.draft import AppDraft
 
 
-def hand_over_declared(findings: Findings) -> None:
-    """Where the image is generated: whatever else such a program keeps is made with its folder."""
-    for draft in findings.drafts:
-        written = " ".join(quote(volume.path) for volume in draft.volumes if not volume.read_only)
-        if draft.user and written:
-            draft.prepare(f"RUN mkdir -p {written} && chown {draft.user} {written}")
+def chown_generated_image_volumes(_files: RepoFiles, app: AppDraft) -> None:
+    """Create and chown the directories of declared volumes in generated images.
+
+    Passes that add a volume later create its directory themselves.
+    """
+    for draft in app.drafts:
+        writable = " ".join(quote(volume.path) for volume in draft.volumes if not volume.read_only)
+        if draft.user and writable:
+            draft.add_build_step(f"RUN mkdir -p {writable} && chown {draft.user} {writable}")
 
 
-def hand_over(files: Files, findings: Findings) -> None:
-    """Where the image is the repository's own, and may have no shell: BuildKit gives a folder that `WORKDIR` makes to
-    the user of the image."""
-    for draft in findings.drafts:
+def chown_dockerfile_volumes(files: RepoFiles, app: AppDraft) -> None:
+    """Create missing volume directories in the repository's own image, owned by its user.
+
+    The image may have no shell, so this uses `WORKDIR`: BuildKit gives a directory that it creates to the current
+    user.
+    """
+    for draft in app.drafts:
         build = draft.build
         path = (build and build.dockerfile) or ""
-        stage = stage_of(files, path) if build and path and not build.target else None
+        stage = find_dockerfile_stage(files, path) if build and path and not build.target else None
         if build is None or stage is None or str(draft.facts.get("user") or "root").split(":")[0] in ("root", "0"):
             continue
-        if missing := [volume.path for volume in draft.volumes if not _is_there(stage, volume.path)]:
-            steps = "\n".join(f"WORKDIR {folder}" for folder in (*missing, stage.folder))
-            draft.write(f"{(files.text(path) or '').rstrip()}\n{steps}\n")
+        if missing := [volume.path for volume in draft.volumes if not _is_created_by_stage(stage, volume.path)]:
+            steps = "\n".join(f"WORKDIR {directory}" for directory in (*missing, stage.workdir))
+            draft.set_dockerfile(f"{(files.text(path) or '').rstrip()}\n{steps}\n")
 
 
-def _is_there(stage: Stage, path: str) -> bool:
-    """Its steps may also have given it to somebody."""
-    return any(f"{folder}/".startswith(f"{path}/") for folder in (*stage.made, *stage.filled))
+def _is_created_by_stage(stage: DockerfileStage, path: str) -> bool:
+    """Return whether the Dockerfile already creates the directory, in which case it may also set its owner."""
+    return any(
+        f"{directory}/".startswith(f"{path}/") for directory in (*stage.created_dirs, *stage.copy_destinations)
+    )

@@ -1,92 +1,97 @@
-"""What several compose files say of one thing, put together.
+"""Merging of Compose definitions, for override files and `extends`.
 
-https://github.com/compose-spec/compose-spec/blob/main/13-merge.md; the same for a service and what it `extends`.
+See https://github.com/compose-spec/compose-spec/blob/main/13-merge.md.
 """
 
-from iarnet.analysis.declarations.yaml_tree import Node
+from iarnet.analysis.declarations.yaml_tree import YamlNode
 
-Mapping = dict[str, Node]
+_Fields = dict[str, YamlNode]
 
-_REPLACED = frozenset({"command", "entrypoint", "test"})
-_KEYED = {
+_REPLACED_FIELDS = frozenset({"command", "entrypoint", "test"})
+_MOUNT_LIST_FIELDS = {
     "volumes": ("target", "dst", "destination"),
     "secrets": ("target", "source"),
     "configs": ("target", "source"),
 }
-"""Lists in which a later item takes the place of one that is at the same place."""
-_ASSIGNED = frozenset({"environment", "args", "labels", "annotations", "sysctls", "extra_hosts"})
-_NAMED = frozenset({"depends_on", "networks", "models", "additional_contexts"})
+"""Lists in which a later item replaces an earlier one with the same mount target."""
+_KEY_VALUE_FIELDS = frozenset({"environment", "args", "labels", "annotations", "sysctls", "extra_hosts"})
+_NAME_LIST_FIELDS = frozenset({"depends_on", "networks", "models", "additional_contexts"})
 
 
-def merged(under: Mapping, over: Mapping) -> Mapping:
-    """Mappings are merged at every depth, lists joined, everything else replaced."""
-    result = dict(under)
-    for key, node in over.items():
-        below = result.get(key)
+def merge_definitions(base: _Fields, override: _Fields) -> _Fields:
+    """Merge `override` into `base`: mappings recursively, lists by appending, other values by replacing.
+
+    The `!reset` and `!override` tags are honored, and `extends` is dropped from the result.
+    """
+    result = dict(base)
+    for key, node in override.items():
+        base_node = result.get(key)
         if node.tag == "!reset":
             result.pop(key, None)
-        elif below is None or node.tag == "!override":
+        elif base_node is None or node.tag == "!override":
             result[key] = node
         else:
-            result[key] = _both(key, below, node)
+            result[key] = _merge_values(key, base_node, node)
     result.pop("extends", None)
     return result
 
 
-def _both(key: str, below: Node, node: Node) -> Node:
-    if key in _REPLACED or (key in _ASSIGNED | _NAMED and node.value is None):
+def _merge_values(key: str, base: YamlNode, node: YamlNode) -> YamlNode:
+    if key in _REPLACED_FIELDS or (key in _KEY_VALUE_FIELDS | _NAME_LIST_FIELDS and node.value is None):
         return node
-    below, node = _alike(key, below, node)
-    if isinstance(below.value, dict) and isinstance(node.value, dict):
-        return Node(merged(below.value, node.value), node.path, node.line)
-    if isinstance(below.value, list) and isinstance(node.value, list):
-        return Node(_joined(key, below.value, node.value), node.path, node.line)
+    base, node = _to_same_form(key, base, node)
+    if isinstance(base.value, dict) and isinstance(node.value, dict):
+        return YamlNode(merge_definitions(base.value, node.value), node.path, node.line)
+    if isinstance(base.value, list) and isinstance(node.value, list):
+        return YamlNode(_merge_lists(key, base.value, node.value), node.path, node.line)
     return node
 
 
-def _alike(key: str, below: Node, node: Node) -> tuple[Node, Node]:
-    """Both in the same one of the forms in which it may be written."""
-    kinds = {type(below.value), type(node.value)}
+def _to_same_form(key: str, base: YamlNode, node: YamlNode) -> tuple[YamlNode, YamlNode]:
+    """Convert both nodes to the same syntax, for fields that have a short and a long form."""
+    kinds = {type(base.value), type(node.value)}
     if key == "build":
-        return _as_build(below), _as_build(node)
-    if key in _ASSIGNED | _NAMED and (kinds != {list} or key in _ASSIGNED):
-        return _as_mapping(key, below), _as_mapping(key, node)
+        return _as_build(base), _as_build(node)
+    if key in _KEY_VALUE_FIELDS | _NAME_LIST_FIELDS and (kinds != {list} or key in _KEY_VALUE_FIELDS):
+        return _as_mapping(key, base), _as_mapping(key, node)
     if list in kinds and dict not in kinds and None.__class__ not in kinds:
-        return _as_list(below), _as_list(node)
-    return below, node
+        return _as_list(base), _as_list(node)
+    return base, node
 
 
-def _joined(key: str, below: list[Node], over: list[Node]) -> list[Node]:
-    if key not in _KEYED:
-        known = {item.raw for item in below if item.raw}
-        return [*below, *(item for item in over if item.raw not in known)]
-    places = {_place(item, _KEYED[key]) for item in over}
-    return [*(item for item in below if _place(item, _KEYED[key]) not in places), *over]
+def _merge_lists(key: str, base: list[YamlNode], override: list[YamlNode]) -> list[YamlNode]:
+    if key not in _MOUNT_LIST_FIELDS:
+        known = {item.raw for item in base if item.raw}
+        return [*base, *(item for item in override if item.raw not in known)]
+    targets = {_mount_target(item, _MOUNT_LIST_FIELDS[key]) for item in override}
+    return [*(item for item in base if _mount_target(item, _MOUNT_LIST_FIELDS[key]) not in targets), *override]
 
 
-def _place(item: Node, names: tuple[str, ...]) -> str:
+def _mount_target(item: YamlNode, names: tuple[str, ...]) -> str:
     if isinstance(item.value, dict):
         return next((item.value[name].raw.rstrip("/") for name in names if name in item.value), "")
     parts = item.raw.split(":")
     return (parts[1] if len(parts) > 1 else parts[0]).rstrip("/")
 
 
-def _as_build(node: Node) -> Node:
-    return node if isinstance(node.value, dict) else Node({"context": node}, node.path, node.line)
+def _as_build(node: YamlNode) -> YamlNode:
+    return node if isinstance(node.value, dict) else YamlNode({"context": node}, node.path, node.line)
 
 
-def _as_list(node: Node) -> Node:
-    return node if isinstance(node.value, list) else Node([node], node.path, node.line)
+def _as_list(node: YamlNode) -> YamlNode:
+    return node if isinstance(node.value, list) else YamlNode([node], node.path, node.line)
 
 
-def _as_mapping(key: str, node: Node) -> Node:
+def _as_mapping(key: str, node: YamlNode) -> YamlNode:
     if not isinstance(node.value, list):
         return node
-    found: Mapping = {}
+    found: _Fields = {}
     for item in node.value:
-        name, given, value = item.raw.partition("=")
-        if key == "extra_hosts" and not given:
-            name, given, value = item.raw.partition(":")
-        bare = key in _NAMED or not given
-        found[name] = Node(None if bare else value, item.path, item.line, raw="" if bare else value, unset=item.unset)
-    return Node(found, node.path, node.line)
+        name, separator, value = item.raw.partition("=")
+        if key == "extra_hosts" and not separator:
+            name, separator, value = item.raw.partition(":")
+        bare = key in _NAME_LIST_FIELDS or not separator
+        found[name] = YamlNode(
+            None if bare else value, item.path, item.line, raw="" if bare else value, unset=item.unset
+        )
+    return YamlNode(found, node.path, node.line)

@@ -1,4 +1,4 @@
-"""What a compose service mounts: volumes, files of the repository, folders of the host, memory, configs, secrets."""
+"""Translation of a Compose service's volumes, bind mounts, tmpfs mounts, configs and secrets."""
 
 import posixpath
 import re
@@ -7,32 +7,39 @@ from dataclasses import dataclass, field
 
 from pydantic import ValidationError
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.declarations.compose.options import tmpfs
-from iarnet.analysis.declarations.quantities import memory_bytes
-from iarnet.analysis.declarations.yaml_tree import Node
-from iarnet.analysis.names import component_name
-from iarnet.analysis.samples import EXAMPLES
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_names import to_component_name
+from iarnet.analysis.declarations.compose.container_options import parse_tmpfs
+from iarnet.analysis.declarations.quantities import parse_memory_bytes
+from iarnet.analysis.declarations.yaml_tree import YamlNode
+from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES
 from iarnet.models.component import Volume
-from iarnet.models.container import MAX_FILE_BYTES, File
+from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 
-_KEPT = frozenset({".gitkeep", ".gitignore", ".keep", ".gitattributes"})
-"""What a folder holds so that Git keeps it although it is empty."""
-_OF_THE_SYSTEM = re.compile(
+_GIT_PLACEHOLDERS = frozenset({".gitkeep", ".gitignore", ".keep", ".gitattributes"})
+"""Files that only exist to make Git track an otherwise empty directory."""
+_SYSTEM_PATH = re.compile(
     r"/(proc|sys|dev|run|var/run|lib|lib64|boot|root|bin|sbin|usr/(src|lib|s?bin)|etc/(ssl|pki|docker)|var/lib/docker)(/.*)?"
     r"|/|/(etc|var|home|usr|var/lib|var/log)/?"
 )
-_KERNEL = frozenset({"/", "/proc", "/sys"})
-_INSTALLED = "node_modules"
-_MADE_ANEW = frozenset({".next", ".nuxt", ".svelte-kit", ".venv", "bower_components", "build", "dist", "venv"})
-"""What an image brings along. A volume there only saves it from the developers' folder that is mounted above, and
-would hide what the next image has."""
-_A_FILE = re.compile(r"[^/]*\.[A-Za-z][A-Za-z0-9]{1,9}|hosts|passwd|group|timezone|localtime|hostname|machine-id")
+_KERNEL_PATHS = frozenset({"/", "/proc", "/sys"})
+_PACKAGE_DIRECTORY = "node_modules"
+_BUILD_DIRECTORIES = frozenset(
+    {".next", ".nuxt", ".svelte-kit", ".venv", "bower_components", "build", "dist", "venv"}
+)
+"""Directories that the image provides.
+
+An anonymous volume there only shields them from a development bind mount, and would hide the contents of the next
+image.
+"""
+_FILE_NAME = re.compile(r"[^/]*\.[A-Za-z][A-Za-z0-9]{1,9}|hosts|passwd|group|timezone|localtime|hostname|machine-id")
 
 
 @dataclass(frozen=True)
-class Mount:
-    node: Node
+class ComposeMount:
+    """One entry of a service's `volumes`. `kind` is `volume`, `bind`, `tmpfs` or another Compose mount type."""
+
+    node: YamlNode
     kind: str
     source: str
     target: str
@@ -41,199 +48,222 @@ class Mount:
 
 
 @dataclass(frozen=True)
-class Kept:
-    """A volume; `source` is what others call it who mount it too, empty when it has no name."""
+class VolumeMount:
+    """A mount that becomes a volume. `source` is the name under which services share it, or empty if anonymous."""
 
-    node: Node
+    node: YamlNode
     volume: Volume
     source: str
 
 
 @dataclass
-class Mounts:
-    """`volumes`: by path. `baked`: what of the repository lies in the image, with its place there. `kernel`: for the
-    places of the host's `/proc` and its like, the container's own ones. `notes`: code, message, place."""
+class ServiceMounts:
+    """The translated `volumes` of one service.
 
-    volumes: dict[str, Kept] = field(default_factory=dict)
-    baked: list[tuple[str, str]] = field(default_factory=list)
+    Attributes:
+        volumes: Volumes by container path.
+        bind_mounts: Pairs of a repository path to copy into the image and its destination.
+        tmpfs: Mount options by container path.
+        kernel_paths: Maps mount points of the host's `/`, `/proc` and `/sys` to the container's own paths.
+        notes: Warnings as (code, message, node).
+    """
+
+    volumes: dict[str, VolumeMount] = field(default_factory=dict)
+    bind_mounts: list[tuple[str, str]] = field(default_factory=list)
     tmpfs: dict[str, str] = field(default_factory=dict)
-    kernel: dict[str, str] = field(default_factory=dict)
-    notes: list[tuple[str, str, Node]] = field(default_factory=list)
+    kernel_paths: dict[str, str] = field(default_factory=dict)
+    notes: list[tuple[str, str, YamlNode]] = field(default_factory=list)
 
-    def keep(self, name: str, mount: Mount) -> None:
+    def add_volume(self, name: str, mount: ComposeMount) -> None:
+        """Add a volume called `name` at the mount's target."""
         path = posixpath.normpath(mount.target)
-        volume = Volume(name=component_name(name), path=path, read_only=mount.read_only)
-        self.volumes[path] = Kept(mount.node, volume, name if mount.source else "")
+        volume = Volume(name=to_component_name(name), path=path, read_only=mount.read_only)
+        self.volumes[path] = VolumeMount(mount.node, volume, name if mount.source else "")
 
-    def by_own_kernel(self, text: str) -> str:
-        """With the container's own folders, in which a monitor finds almost all that it looks for in the host's."""
-        for target in sorted(self.kernel, key=len, reverse=True):
-            own = self.kernel[target]
-            text = re.sub(rf"(?<![\w./|-]){re.escape(target)}(?=/)", own.rstrip("/"), text)
-            text = re.sub(rf"(?<![\w./|-]){re.escape(target)}(?![\w./|-])", own, text)
+    def rewrite_kernel_paths(self, text: str) -> str:
+        """Replace mount points of the host's `/`, `/proc` and `/sys` in `text` with the container's own.
+
+        A monitoring agent finds almost everything it needs there.
+        """
+        for target in sorted(self.kernel_paths, key=len, reverse=True):
+            container_path = self.kernel_paths[target]
+            text = re.sub(rf"(?<![\w./|-]){re.escape(target)}(?=/)", container_path.rstrip("/"), text)
+            text = re.sub(rf"(?<![\w./|-]){re.escape(target)}(?![\w./|-])", container_path, text)
         return text
 
-    def note(self, code: str, message: str, mount: Mount) -> None:
+    def warn(self, code: str, message: str, mount: ComposeMount) -> None:
+        """Record a warning about a mount."""
         self.notes.append((code, message, mount.node))
 
 
-def mounted(files: Files, node: Node) -> Mounts:
-    """Each of `volumes`: where it comes from decides what it becomes."""
-    found = Mounts()
-    for mount in _mounts(node):
+def translate_mounts(files: RepoFiles, node: YamlNode) -> ServiceMounts:
+    """Translate each entry of `volumes` into a volume, a tmpfs, a copy into the image or a warning."""
+    mounts = ServiceMounts()
+    for mount in _parse_mounts(node):
         if not mount.target.startswith("/"):
-            raise mount.node.refuse(
-                f"{mount.target[:60]!r} must be an absolute path", "write source:/path/in/container"
+            raise mount.node.error(
+                f"The mount target {mount.target[:60]!r} must be an absolute path.",
+                "Use the form source:/path/in/container.",
             )
         if mount.kind == "tmpfs":
-            found.tmpfs |= dict([tmpfs(f"{mount.target}:{mount.options}")])
-        elif mount.kind == "volume" and _comes_with_image(mount):
-            found.note("no-effect", f"a volume at {mount.target} has no effect here: it is as in the image", mount)
+            mounts.tmpfs |= dict([parse_tmpfs(f"{mount.target}:{mount.options}")])
+        elif mount.kind == "volume" and _is_provided_by_image(mount):
+            mounts.warn(
+                "no-effect", f"The volume at {mount.target} is ignored: the image provides that directory.", mount
+            )
         elif mount.kind == "volume":
-            found.keep(mount.source or mount.target, mount)
+            mounts.add_volume(mount.source or mount.target, mount)
         elif mount.kind == "bind":
-            _bound(files, mount, found)
-    return found
+            _translate_bind_mount(files, mount, mounts)
+    return mounts
 
 
-def _comes_with_image(mount: Mount) -> bool:
-    """What has a name may be there for others, too: a site for its server. Packages are not."""
-    folder = posixpath.basename(posixpath.normpath(mount.target))
-    return folder == _INSTALLED or (not mount.source and folder in _MADE_ANEW)
+def _is_provided_by_image(mount: ComposeMount) -> bool:
+    """Return whether the image provides the target.
+
+    Named volumes may be shared, so they stay, except for packages.
+    """
+    directory = posixpath.basename(posixpath.normpath(mount.target))
+    return directory == _PACKAGE_DIRECTORY or (not mount.source and directory in _BUILD_DIRECTORIES)
 
 
-def put(
-    files: Files, node: Node, what: str, defined: Mapping[str, Node], variables: Mapping[str, str]
-) -> Iterator[File]:
-    """The files that `configs` or `secrets` (`what`) name; without content where the repository doesn't have it."""
-    for item in node.items(what):
-        given = item.mapping(what) if isinstance(item.value, dict) else {"source": item}
-        source = given["source"].text(f"{what}.source") if "source" in given else ""
+def parse_file_mounts(
+    files: RepoFiles, node: YamlNode, section: str, defined: Mapping[str, YamlNode], variables: Mapping[str, str]
+) -> Iterator[ContainerFile]:
+    """Yield the files of a service's `configs` or `secrets`, as selected by `section`.
+
+    A file's value is None if the repository does not contain its content.
+    """
+    for item in node.items(section):
+        spec = item.mapping(section) if isinstance(item.value, dict) else {"source": item}
+        source = spec["source"].text(f"{section}.source") if "source" in spec else ""
         if source not in defined:
-            raise item.refuse(f"there is no {source!r} among the {what}", f"define it under `{what}:` at the top")
-        folder = "/run/secrets" if what == "secrets" else "/"
-        target = given["target"].text("target") if "target" in given else source
+            raise item.error(
+                f"{source!r} is not defined in {section}.", f"Define it in the top-level `{section}:` section."
+            )
+        directory = "/run/secrets" if section == "secrets" else "/"
+        target = spec["target"].text("target") if "target" in spec else source
         try:
-            yield File(
-                name=re.sub(r"[^A-Za-z0-9_.-]", "-", source).lstrip("._-")[:128] or what,
-                path=posixpath.normpath(posixpath.join(folder, target)),
+            yield ContainerFile(
+                name=re.sub(r"[^A-Za-z0-9_.-]", "-", source).lstrip("._-")[:128] or section,
+                path=posixpath.normpath(posixpath.join(directory, target)),
                 value=_content(files, defined[source], variables),
-                mode=_mode(given["mode"]) if "mode" in given else 0o444,
-                uid=given["uid"].integer("uid") if "uid" in given else 0,
-                gid=given["gid"].integer("gid") if "gid" in given else 0,
+                mode=_mode(spec["mode"]) if "mode" in spec else 0o444,
+                uid=spec["uid"].integer("uid") if "uid" in spec else 0,
+                gid=spec["gid"].integer("gid") if "gid" in spec else 0,
             )
         except ValidationError as error:
-            raise item.refuse(f"{what}.{source[:60]}: {error.errors()[0]['msg']}") from error
+            raise item.error(f"{section}.{source[:60]}: {error.errors()[0]['msg']}.") from error
 
 
-def _content(files: Files, node: Node, variables: Mapping[str, str]) -> str | None:
-    given = node.mapping("its definition")
-    if "content" in given:
-        return given["content"].text("content")
-    if "environment" in given:
-        return variables.get(given["environment"].text("environment"))
-    path = inside(given["file"].text("file")) if "file" in given else None
+def _content(files: RepoFiles, node: YamlNode, variables: Mapping[str, str]) -> str | None:
+    spec = node.mapping("A config or secret definition")
+    if "content" in spec:
+        return spec["content"].text("content")
+    if "environment" in spec:
+        return variables.get(spec["environment"].text("environment"))
+    path = to_repository_path(spec["file"].text("file")) if "file" in spec else None
     text = files.text(path) if path else None
     if text is not None and len(text.encode()) > MAX_FILE_BYTES:
-        raise given["file"].refuse(
-            f"{path} is larger than {MAX_FILE_BYTES // 1024} KiB", "mount it under `volumes` instead"
+        raise spec["file"].error(
+            f"{path} is larger than {MAX_FILE_BYTES // 1024} KiB.", "Mount it under `volumes` instead."
         )
     return text
 
 
-def _mode(node: Node) -> int:
-    """`0440`, `"440"`: always octal, as everybody means it."""
+def _mode(node: YamlNode) -> int:
+    """Parse a file mode such as `0440` or `"440"`. It is always read as octal, which is what authors intend."""
     text = node.text("mode").lower().replace("0o", "0")
     if not re.fullmatch(r"[0-7]{3,5}", text):
-        raise node.refuse(f"{node.raw[:20]!r} is no mode", 'write "0440"')
+        raise node.error(f"{node.raw[:20]!r} is not a valid file mode.", 'Use an octal value such as "0440".')
     return int(text, 8)
 
 
-def _bound(files: Files, mount: Mount, found: Mounts) -> None:
-    path = inside(mount.source)
+def _translate_bind_mount(files: RepoFiles, mount: ComposeMount, mounts: ServiceMounts) -> None:
+    path = to_repository_path(mount.source)
     if path is None:
-        _from_host(mount, found)
-    elif there := path if _has(files, path) else _example(files, path):
-        found.baked.append((there, posixpath.normpath(mount.target)))
-    elif mount.read_only or (_A_FILE.fullmatch(posixpath.basename(path)) and not _FOR_DATA.search(path)):
-        message = f"{mount.source} is not in the repository, so nothing is at {mount.target}"
-        found.note("not-in-repository", message, mount)
+        _translate_host_mount(mount, mounts)
+    elif existing := path if _has_content(files, path) else _find_sample(files, path):
+        mounts.bind_mounts.append((existing, posixpath.normpath(mount.target)))
+    elif mount.read_only or (
+        _FILE_NAME.fullmatch(posixpath.basename(path)) and not _HIDDEN_DATA_DIRECTORY.search(path)
+    ):
+        message = f"{mount.source} is not in the repository, so nothing is mounted at {mount.target}."
+        mounts.warn("not-in-repository", message, mount)
     else:
-        found.keep(f"folder-{path}", mount)
-        found.note(
-            "kept", f"{mount.source} is not in the repository: what is at {mount.target} is in a volume", mount
+        mounts.add_volume(f"folder-{path}", mount)
+        mounts.warn(
+            "kept", f"{mount.source} is not in the repository; a volume is mounted at {mount.target} instead.", mount
         )
 
 
-_FOR_DATA = re.compile(r"(?:^|/)\.\w*(?:data|db|storage|uploads|volumes?)$")
-"""Hidden folders, whose names look like endings."""
+_HIDDEN_DATA_DIRECTORY = re.compile(r"(?:^|/)\.\w*(?:data|db|storage|uploads|volumes?)$")
+"""Hidden data directories, whose names would otherwise be mistaken for file extensions."""
 
 
-def _example(files: Files, path: str) -> str | None:
-    """What people copy to it before the first start: `shop.example.toml`, `shop.toml.sample`."""
-    folder, name = posixpath.split(path)
-    stem, _, ending = name.rpartition(".")
-    named = (f"{name}.{{}}", f"{stem}.{{}}.{ending}", f"{stem}-{{}}.{ending}", f"{stem}_{{}}.{ending}")
-    paths = (posixpath.join(folder, form.format(kind)) for kind in EXAMPLES for form in named)
+def _find_sample(files: RepoFiles, path: str) -> str | None:
+    """Find the sample that users copy to `path` before the first start: `shop.example.toml`, `shop.toml.sample`."""
+    directory, name = posixpath.split(path)
+    stem, _, extension = name.rpartition(".")
+    forms = (f"{name}.{{}}", f"{stem}.{{}}.{extension}", f"{stem}-{{}}.{extension}", f"{stem}_{{}}.{extension}")
+    paths = (posixpath.join(directory, form.format(kind)) for kind in ENV_EXAMPLE_SUFFIXES for form in forms)
     return next((found for found in paths if files.exists(found)), None)
 
 
-def _from_host(mount: Mount, found: Mounts) -> None:
+def _translate_host_mount(mount: ComposeMount, mounts: ServiceMounts) -> None:
     source = posixpath.normpath(mount.source)
-    if _OF_THE_SYSTEM.fullmatch(source) or mount.read_only or _A_FILE.fullmatch(posixpath.basename(source)):
-        message = (
-            f"{mount.source} of the host is not mounted at {mount.target}: no repository gets what is the host's"
-        )
-        found.note("withheld", message, mount)
-        if source in _KERNEL:
-            found.kernel[posixpath.normpath(mount.target)] = source
+    if _SYSTEM_PATH.fullmatch(source) or mount.read_only or _FILE_NAME.fullmatch(posixpath.basename(source)):
+        message = f"Host path {mount.source} is not mounted at {mount.target}: repositories cannot access host files."
+        mounts.warn("withheld", message, mount)
+        if source in _KERNEL_PATHS:
+            mounts.kernel_paths[posixpath.normpath(mount.target)] = source
     else:
-        found.keep(f"folder-{source}", mount)
-        message = f"{mount.source} of the host is not mounted at {mount.target}: what is there is kept in a volume"
-        found.note("host-folder", message, mount)
+        mounts.add_volume(f"folder-{source}", mount)
+        message = f"Host path {mount.source} is not mounted at {mount.target}; a volume is mounted instead."
+        mounts.warn("host-folder", message, mount)
 
 
-def inside(source: str) -> str | None:
-    """The path within the repository, or None."""
+def to_repository_path(source: str) -> str | None:
+    """Normalize a path relative to the repository, or return None if it points outside."""
     path = posixpath.normpath(source)
     return None if source.startswith(("/", "~")) or path.startswith("..") or "\0" in path else path
 
 
-def _has(files: Files, path: str) -> bool:
+def _has_content(files: RepoFiles, path: str) -> bool:
     if files.exists(path):
         return True
-    return any(posixpath.basename(found) not in _KEPT for found in files.paths(path))
+    return any(posixpath.basename(found) not in _GIT_PLACEHOLDERS for found in files.paths(path))
 
 
-def _mounts(node: Node) -> Iterator[Mount]:
+def _parse_mounts(node: YamlNode) -> Iterator[ComposeMount]:
     for item in node.items("volumes"):
-        yield _long(item) if isinstance(item.value, dict) else _short_form(item)
+        yield _long_form(item) if isinstance(item.value, dict) else _short_form(item)
 
 
 _DRIVE = re.compile(r"^([A-Za-z]):(?=/[^:]*:/)")
 
 
-def _short_form(item: Node) -> Mount:
-    """Also as on Windows: `.\\data:/data` is in the repository, and `D:\\data:/data` on its author's machine."""
+def _short_form(item: YamlNode) -> ComposeMount:
+    r"""Parse the short syntax, including Windows paths: `.\data` is in the repository, `D:\data` on the host."""
     parts = _DRIVE.sub(r"/\1", item.text("volumes").replace("\\", "/")).split(":")
     if len(parts) == 1:
-        return Mount(item, "volume", "", parts[0])
+        return ComposeMount(item, "volume", "", parts[0])
     read_only = len(parts) > 2 and "ro" in parts[2].split(",")
-    return Mount(item, _kind(parts[0]), parts[0], parts[1], read_only)
+    return ComposeMount(item, _kind(parts[0]), parts[0], parts[1], read_only)
 
 
-def _long(item: Node) -> Mount:
+def _long_form(item: YamlNode) -> ComposeMount:
     nodes = item.mapping("volumes")
-    given = {key: node.raw for key, node in nodes.items()}
-    source = given.get("source", given.get("src", ""))
-    target = given.get("target", given.get("dst", given.get("destination", "")))
-    kind = given.get("type") or _kind(source)
+    spec = {key: node.raw for key, node in nodes.items()}
+    source = spec.get("source", spec.get("src", ""))
+    target = spec.get("target", spec.get("dst", spec.get("destination", "")))
+    kind = spec.get("type") or _kind(source)
     if kind == "bind" and not source.startswith((".", "/", "~")):
         source = f"./{source}"
     memory = nodes["tmpfs"].mapping("tmpfs") if "tmpfs" in nodes else {}
-    options = [f"size={memory_bytes(memory['size'].raw, item.where)}"] if "size" in memory else []
+    options = [f"size={parse_memory_bytes(memory['size'].raw, item.where)}"] if "size" in memory else []
     options += [f"mode={_mode(memory['mode']):o}"] if "mode" in memory else []
-    return Mount(item, kind, source, target, given.get("read_only", "").lower() == "true", ",".join(options))
+    return ComposeMount(item, kind, source, target, spec.get("read_only", "").lower() == "true", ",".join(options))
 
 
 def _kind(source: str) -> str:

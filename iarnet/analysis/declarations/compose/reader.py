@@ -1,4 +1,4 @@
-"""Compose files (https://compose-spec.io): services, what they need and how they are checked."""
+"""Detection of components and dependencies from Compose files (https://compose-spec.io)."""
 
 import re
 from collections.abc import Callable, Iterable
@@ -6,397 +6,495 @@ from dataclasses import dataclass, field, replace
 from posixpath import dirname
 from typing import Any
 
-from iarnet.analysis.base import Clue, Declared, Files, Structure
-from iarnet.analysis.declarations.compose import fields, needs, options
-from iarnet.analysis.declarations.compose.files import (
-    FILES,
-    ComposeFiles,
-    Project,
-    file_below,
-    file_for_users,
-    file_of_part,
+from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import did_you_mean, make_unique_name, to_component_name
+from iarnet.analysis.declarations.compose import container_options, dependencies, service_fields
+from iarnet.analysis.declarations.compose.field_support import (
+    SERVICE_FIELD_SUPPORT,
+    TOP_LEVEL_FIELD_SUPPORT,
+    UnappliedField,
+    find_unapplied_fields,
 )
-from iarnet.analysis.declarations.compose.merge import merged
-from iarnet.analysis.declarations.compose.mounts import Mounts, inside, mounted, put
-from iarnet.analysis.declarations.compose.sharing import Sharing
-from iarnet.analysis.declarations.compose.table import SERVICE, TOP, Seen, unused
-from iarnet.analysis.declarations.compose.variables import variables
-from iarnet.analysis.declarations.copied import lies_there
-from iarnet.analysis.declarations.dockerfile import NOT_FOR_RUNNING, dockerfiles, home, is_plain, variant
-from iarnet.analysis.declarations.variables import Interpolation, env_file
-from iarnet.analysis.declarations.yaml_tree import Node
-from iarnet.analysis.files import IGNORED
-from iarnet.analysis.image_names import folder_of_image
-from iarnet.analysis.keys import made_up
-from iarnet.analysis.names import component_name, did_you_mean, unique
-from iarnet.analysis.samples import EXAMPLES, travels
+from iarnet.analysis.declarations.compose.merge import merge_definitions
+from iarnet.analysis.declarations.compose.mounts import (
+    ServiceMounts,
+    parse_file_mounts,
+    to_repository_path,
+    translate_mounts,
+)
+from iarnet.analysis.declarations.compose.project_loader import (
+    COMPOSE_FILE_NAMES,
+    ComposeProject,
+    ComposeProjectLoader,
+    find_deployment_compose_file,
+    find_sample_compose_file,
+    find_subproject_compose_file,
+)
+from iarnet.analysis.declarations.compose.project_variables import load_project_variables
+from iarnet.analysis.declarations.compose.shared_volumes import SharedVolumes
+from iarnet.analysis.declarations.dockerfile.copy_paths import is_copied_by_build
+from iarnet.analysis.declarations.dockerfile.reader import (
+    DEVELOPMENT_VARIANTS,
+    dockerfile_variant,
+    find_runnable_dockerfiles,
+    infer_project_directory,
+    is_default_dockerfile,
+)
+from iarnet.analysis.declarations.interpolation import VariableInterpolator, read_env_file
+from iarnet.analysis.declarations.yaml_tree import YamlNode
+from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
+from iarnet.analysis.generated_secrets import fill_secret_file
+from iarnet.analysis.image_source_dirs import find_image_source_dir
+from iarnet.analysis.repo_files import IGNORED_DIRS
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import Warning
-from iarnet.models.component import Build, EnvVar, Volume
-from iarnet.models.container import Container, File, is_address
+from iarnet.models.analysis import AnalysisWarning
+from iarnet.models.component import BuildSpec, EnvVar, Volume
+from iarnet.models.container import ContainerFile, ContainerOptions, is_ipv4_address
 from iarnet.models.edge import Edge
 
 
-class Compose:
-    """The first of `FILES` or an example of it at the top, else one in a folder for it or in that of a part of the
-    program. Services of a profile are left out, as `docker compose up` does."""
+class ComposeReader:
+    """Reads the repository's Compose project.
+
+    Looks for a top-level Compose file, then a top-level sample, then a file in a deployment directory or a
+    subproject. Services of inactive profiles are skipped, as in `docker compose up`.
+    """
 
     name = "compose"
-    whole = True
+    describes_whole_app = True
 
-    def read(self, files: Files) -> Structure | None:
-        path = next((name for name in FILES if files.exists(name)), None)
+    def read(self, files: RepoFiles) -> Declaration | None:
+        """Return the services as components, or None if there is no usable Compose file."""
+        path = next((name for name in COMPOSE_FILE_NAMES if files.exists(name)), None)
         if path:
-            whole = _Reader(files, path).read()
-            return _passed_over(path) if _is_for_developers(files, whole) else whole
-        if below := file_for_users(files) or file_below(files):
-            return _read_below(files, below)
-        part = file_of_part(files)
-        found = _read_below(files, part) if part else None
-        if found is None or part is None or any(_is_elsewhere(warning) for warning in found.warnings):
+            top_level = _ProjectTranslator(files, path).read()
+            return _development_only_result(path) if _is_development_only(files, top_level) else top_level
+        if fallback := find_sample_compose_file(files) or find_deployment_compose_file(files):
+            return _read_fallback(files, fallback)
+        subproject = find_subproject_compose_file(files)
+        found = _read_fallback(files, subproject) if subproject else None
+        if (
+            found is None
+            or subproject is None
+            or any(_is_external_network_warning(warning) for warning in found.warnings)
+        ):
             return None
-        return replace(found, folder=dirname(part))
+        return replace(found, scope_dir=dirname(subproject))
 
 
-def _is_for_developers(files: Files, found: Structure) -> bool:
-    """Whether all that it runs is built by a Dockerfile for development, beside another one."""
-    builds: list[Build | None] = [component.facts.get("build") for component in found.components]
-    developed = all(build and variant(build.dockerfile or "") in NOT_FOR_RUNNING for build in builds)
-    plain = {home(files, path) for path in dockerfiles(files) if is_plain(path)} if builds and developed else set()
+def _is_development_only(files: RepoFiles, found: Declaration) -> bool:
+    """Return whether every service builds from a development Dockerfile that has a production sibling."""
+    builds: list[BuildSpec | None] = [component.facts.get("build") for component in found.components]
+    all_development = all(
+        build and dockerfile_variant(build.dockerfile or "") in DEVELOPMENT_VARIANTS for build in builds
+    )
+    plain = (
+        {
+            infer_project_directory(files, path)
+            for path in find_runnable_dockerfiles(files)
+            if is_default_dockerfile(path)
+        }
+        if builds and all_development
+        else set()
+    )
     return bool(plain) and all(component.root in plain for component in found.components)
 
 
-def _passed_over(path: str) -> Structure:
-    message = f"{path} only starts what its developers work on; the Dockerfile beside it is taken"
-    return Structure(warnings=[Warning(code="for-developers", message=message, file=path, severity="info")])
+def _development_only_result(path: str) -> Declaration:
+    message = f"{path} only defines a development environment; the Dockerfile next to it is used instead."
+    return Declaration(warnings=[AnalysisWarning(code="for-developers", message=message, file=path, severity="info")])
 
 
-def _read_below(files: Files, path: str) -> Structure | None:
-    """A file that nobody points to counts when all of it can be had, and something of it is made here."""
+def _read_fallback(files: RepoFiles, path: str) -> Declaration | None:
+    """Read a file in a non-standard location.
+
+    It counts only if its build contexts exist and it runs code from this repository.
+    """
     try:
-        found = _Reader(files, path).read()
+        found = _ProjectTranslator(files, path).read()
     except InvalidComponent as error:
-        message = f"{path} is passed over: {error.message}"
-        return Structure(warnings=[Warning(code="broken-manifest", message=message, file=path)])
+        message = f"{path} is skipped: {error.message}"
+        return Declaration(warnings=[AnalysisWarning(code="broken-manifest", message=message, file=path)])
     roots = [component.root for component in found.components if component.root not in (None, ".")]
-    images = {one.name: str(one.facts["image"]) for one in found.components if "image" in one.facts}
-    ours = len(images) < len(found.components) or any(folder_of_image(files, i, name) for name, i in images.items())
-    return found if ours and all(files.paths(root) for root in roots if root) else None
+    images = {
+        component.name: str(component.facts["image"]) for component in found.components if "image" in component.facts
+    }
+    runs_own_code = len(images) < len(found.components) or any(
+        find_image_source_dir(files, i, name) for name, i in images.items()
+    )
+    return found if runs_own_code and all(files.paths(root) for root in roots if root) else None
 
 
-def _is_elsewhere(warning: Warning) -> bool:
-    """Whether it says that a network is made by another file, which has the rest."""
+def _is_external_network_warning(warning: AnalysisWarning) -> bool:
+    """Return whether a warning reports an external network, which means that another project holds the rest."""
     return warning.message.startswith("networks.") and ".external: true" in warning.message
 
 
-def _profiles(name: str, service: Node) -> set[str]:
-    given = service.mapping(f"service {name}")
-    return {item.raw for item in given["profiles"].items("profiles")} if "profiles" in given else set()
+def _profiles(name: str, service: YamlNode) -> set[str]:
+    spec = service.mapping(f"Service {name}")
+    return {item.raw for item in spec["profiles"].items("profiles")} if "profiles" in spec else set()
 
 
 @dataclass
-class _Reader:
-    files: Files
+class _ProjectTranslator:
+    files: RepoFiles
     path: str
-    structure: Structure = field(default_factory=Structure)
+    declaration: Declaration = field(default_factory=Declaration)
     names: dict[str, str] = field(default_factory=dict)
     variables: dict[str, str] = field(default_factory=dict)
     aliases: dict[str, str] = field(default_factory=dict)
-    awaited: set[str] = field(default_factory=set)
-    services: dict[str, Node] = field(default_factory=dict)
-    sharing: Sharing = field(default_factory=Sharing)
-    project: Project = field(default_factory=dict)
-    sources: ComposeFiles = field(init=False)
+    jobs: set[str] = field(default_factory=set)
+    services: dict[str, YamlNode] = field(default_factory=dict)
+    shared_volumes: SharedVolumes = field(default_factory=SharedVolumes)
+    project: ComposeProject = field(default_factory=dict)
+    loader: ComposeProjectLoader = field(init=False)
 
-    def read(self) -> Structure:
-        self.variables = variables(self.files, self.path)
-        interpolation = Interpolation(self.variables)
-        self.sources = ComposeFiles(self.files, interpolation)
-        self.project = self.sources.project(self.path)
-        services = self.services = self._services()
+    def read(self) -> Declaration:
+        self.variables = load_project_variables(self.files, self.path)
+        interpolation = VariableInterpolator(self.variables)
+        self.loader = ComposeProjectLoader(self.files, interpolation)
+        self.project = self.loader.load_project(self.path)
+        services = self.services = self._active_services()
         for name in services:
-            self.names[name] = unique(component_name(name), self.names.values())
-        self.aliases = {alias: self.names[name] for name in services for alias in needs.hosts(name, services[name])}
-        self.aliases |= {
-            alias: self.names[to] for s in services.values() for alias, to in needs.linked(s) if to in services
+            self.names[name] = make_unique_name(to_component_name(name), self.names.values())
+        self.aliases = {
+            alias: self.names[name]
+            for name in services
+            for alias in dependencies.service_hostnames(name, services[name])
         }
-        waits = [
-            need for s in services.values() for need in needs.depends_on(s.mapping("a service").get("depends_on"))
+        self.aliases |= {
+            alias: self.names[to]
+            for s in services.values()
+            for alias, to in dependencies.parse_link_aliases(s)
+            if to in services
+        }
+        all_dependencies = [
+            dependency
+            for s in services.values()
+            for dependency in dependencies.parse_depends_on(s.mapping("A service").get("depends_on"))
         ]
-        self.awaited = {name for _, name, condition, _ in waits if condition == "completed"}
+        self.jobs = {name for _, name, condition, _ in all_dependencies if condition == "completed"}
         for name, service in services.items():
-            self.structure.components.append(self._component(name, service))
-            self._edges(name, service)
-        for edge, clue in self.sharing.edges(self.structure.edges):
-            self.structure.edges.append(edge)
-            self.structure.edge_clues.append(clue)
-        for path, document in self.sources.loaded.items():
-            self._tell("", unused(document.mapping("a compose file"), TOP), only=path)
+            self.declaration.components.append(self._component(name, service))
+            self._add_edges(name, service)
+        for edge, field_evidence in self.shared_volumes.owner_edges(self.declaration.edges):
+            self.declaration.edges.append(edge)
+            self.declaration.edge_evidence.append(field_evidence)
+        for path, document in self.loader.loaded.items():
+            self._warn_unapplied(
+                "", find_unapplied_fields(document.mapping("A Compose file"), TOP_LEVEL_FIELD_SUPPORT), only=path
+            )
         for variable in sorted(interpolation.missing):
-            top = self.sources.loaded[self.path]
-            self._warn("unset-variable", f"${{{variable}}} has no value; it counts as empty, as in compose", top)
-        return self.structure
+            top = self.loader.loaded[self.path]
+            self._warn(
+                "unset-variable", f"${{{variable}}} is not set and defaults to an empty string, as in Compose.", top
+            )
+        return self.declaration
 
-    def _services(self) -> dict[str, Node]:
-        """Without those of profiles that nobody asks for, as `docker compose up` does; where that leaves nothing,
-        those of the profile `default`."""
-        named = self.project["services"]
-        extended = {name: self._extended(name, named, ()) for name in named}
+    def _active_services(self) -> dict[str, YamlNode]:
+        """Return the services of the active profiles. If every service has a profile, `default` is active."""
+        definitions = self.project["services"]
+        extended = {name: self._resolve_extends(name, definitions, ()) for name in definitions}
         profiles = {name: _profiles(name, service) for name, service in extended.items()}
-        asked = {profile.strip() for profile in self.variables.get("COMPOSE_PROFILES", "").split(",")} - {""}
-        if not asked and all(profiles.values()):
-            asked = {"default"}
-        chosen: dict[str, Node] = {}
+        active = {profile.strip() for profile in self.variables.get("COMPOSE_PROFILES", "").split(",")} - {""}
+        if not active and all(profiles.values()):
+            active = {"default"}
+        chosen: dict[str, YamlNode] = {}
         for name, service in extended.items():
-            if profiles[name] and not profiles[name] & (asked | {"*", ""}) and "*" not in asked:
-                why = f"{name} runs only with a profile; it is left out. COMPOSE_PROFILES in .env can name one"
-                self._warn("profile-skipped", why, service, "info")
+            if profiles[name] and not profiles[name] & (active | {"*", ""}) and "*" not in active:
+                message = (
+                    f"{name} is skipped because its profile is not active. Set COMPOSE_PROFILES in .env to enable it."
+                )
+                self._warn("profile-skipped", message, service, "info")
             else:
                 chosen[name] = service
         return chosen
 
-    def _extended(self, name: str, services: dict[str, Node], trail: tuple[tuple[str, str], ...]) -> Node:
-        """The service with what it `extends` beneath it."""
+    def _resolve_extends(
+        self, name: str, services: dict[str, YamlNode], parents: tuple[tuple[str, str], ...]
+    ) -> YamlNode:
+        """Return the service merged with the service that it `extends`, recursively."""
         service = services[name]
-        own = service.mapping(f"service {name}")
+        own = service.mapping(f"Service {name}")
         if "extends" not in own:
             return service
         extends = own["extends"]
-        given = extends.mapping("extends") if isinstance(extends.value, dict) else {"service": extends}
-        others = self.sources.extended(extends, given) if "file" in given else services
-        base = given["service"].text("extends.service") if "service" in given else ""
+        spec = extends.mapping("extends") if isinstance(extends.value, dict) else {"service": extends}
+        others = self.loader.load_extended_services(extends, spec) if "file" in spec else services
+        base = spec["service"].text("extends.service") if "service" in spec else ""
         if base not in others:
-            raise extends.refuse(f"there is no service {base!r} to extend", did_you_mean(base, others))
-        passed = (*trail, (service.path, name))
-        if (others[base].path, base) in passed:
-            raise extends.refuse(f"{base!r} extends itself", "take one `extends` out of the circle")
-        under = self._extended(base, others, passed)
-        return Node(merged(under.mapping(base), own), service.path, service.line)
+            raise extends.error(f"Cannot extend unknown service {base!r}.", did_you_mean(base, others))
+        chain = (*parents, (service.path, name))
+        if (others[base].path, base) in chain:
+            raise extends.error(f"Service {base!r} extends itself.", "Remove one `extends` to break the cycle.")
+        base_service = self._resolve_extends(base, others, chain)
+        return YamlNode(merge_definitions(base_service.mapping(base), own), service.path, service.line)
 
-    def _component(self, name: str, service: Node) -> Declared:
-        given = service.mapping(f"service {name}")
-        if name in self.awaited:  # A job: it isn't started again anyway.
-            given = {key: node for key, node in given.items() if key != "restart"}
-        declared = Declared(self.names[name])
-        declared.clues.append(Clue("component", name, service.path, service.line))
-        self._tell(name, unused(given, SERVICE))
-        given = fields.as_deploy(given)
+    def _component(self, name: str, service: YamlNode) -> DeclaredComponent:
+        spec = service.mapping(f"Service {name}")
+        if name in self.jobs:  # A job is never restarted, so `restart` needs no warning.
+            spec = {key: node for key, node in spec.items() if key != "restart"}
+        declared = DeclaredComponent(self.names[name])
+        declared.evidence.append(FieldEvidence("component", name, service.path, service.line))
+        self._warn_unapplied(name, find_unapplied_fields(spec, SERVICE_FIELD_SUPPORT))
+        spec = service_fields.normalize_legacy_fields(spec)
         for key, target, read in _FIELDS:
-            if key in given:
-                self._take(declared, target, given[key], read(given[key]))
-        if "build" in given:
-            self._build(declared, given)
-        elif "ports" not in declared.facts and (port := fields.asked_port(declared.facts.get("health"))):
-            self._take(declared, "ports", given["healthcheck"], (port,))
-        self._environment(declared, given)
-        mounts = self._mounts(declared, given)
-        self._files(declared, given)
-        self._container(declared, given, mounts)
+            if key in spec:
+                self._set_fact(declared, target, spec[key], read(spec[key]))
+        if "build" in spec:
+            self._add_build(declared, spec)
+        elif "ports" not in declared.facts and (
+            port := service_fields.port_from_health_check(declared.facts.get("health"))
+        ):
+            self._set_fact(declared, "ports", spec["healthcheck"], (port,))
+        self._add_environment(declared, spec)
+        mounts = self._add_mounts(declared, spec)
+        self._add_files(declared, spec)
+        self._add_container_options(declared, spec, mounts)
         others = [alias for alias, to in self.aliases.items() if to == declared.name and alias != declared.name]
-        declared.facts["aliases"] = tuple(alias for alias in others if needs.can_be_found(alias, self.names.values()))
-        if not {"image", "build"} & set(declared.facts) and "build" not in given:
-            raise service.refuse(f"service {name} has neither image nor build", "give it one of them")
+        declared.facts["aliases"] = tuple(
+            alias for alias in others if dependencies.is_usable_alias(alias, self.names.values())
+        )
+        if not {"image", "build"} & set(declared.facts) and "build" not in spec:
+            raise service.error(f"Service {name} has neither image nor build.", "Add `image` or `build`.")
         return declared
 
-    def _tell(self, service: str, seen: Iterable[Seen], only: str = "") -> None:
-        """`only`: what stands in this file."""
-        for each in seen:
-            where = f"{service}.{each.name}" if service else each.name
-            shown = f"{where}: {each.node.raw[:60]}" if each.node.raw else where
-            severity = "info" if each.field.fate == "no-effect" else "warning"
-            if not only or each.node.path == only:
-                done = "is withheld" if each.field.fate == "withheld" else "has no effect here"
-                self._warn(each.field.fate, f"{shown} {done}: {each.field.why}", each.node, severity)
+    def _warn_unapplied(self, service: str, unapplied: Iterable[UnappliedField], only: str = "") -> None:
+        """Warn about fields that are not applied. If `only` is set, warn only about fields in that file."""
+        for entry in unapplied:
+            where = f"{service}.{entry.name}" if service else entry.name
+            subject = f"{where}: {entry.node.raw[:60]}" if entry.node.raw else where
+            severity = "info" if entry.field.level == "no-effect" else "warning"
+            if not only or entry.node.path == only:
+                verdict = _VERDICTS[entry.field.level]
+                self._warn(entry.field.level, f"{subject} {verdict}: {entry.field.note}.", entry.node, severity)
 
-    def _take(self, declared: Declared, target: str, node: Node, value: Any) -> None:
+    def _set_fact(self, declared: DeclaredComponent, target: str, node: YamlNode, value: Any) -> None:
         if value is None:
             return
         if target == "ports" and "ports" in declared.facts:
             known = {(port.port, port.protocol) for port in declared.facts["ports"]}
             value = (*declared.facts["ports"], *(port for port in value if (port.port, port.protocol) not in known))
         declared.facts[target] = value
-        declared.clues.append(Clue(target, fields.shown(node), node.path, node.line))
+        declared.evidence.append(FieldEvidence(target, service_fields.summarize_value(node), node.path, node.line))
 
-    def _build(self, declared: Declared, given: dict[str, Node]) -> None:
-        """An image beside a build is only the name of what is built."""
+    def _add_build(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+        """Apply `build`. An `image` next to it only names the result, so it is dropped."""
         declared.facts.pop("image", None)
-        build = fields.build(given["build"], self.variables)
-        if self._installed(build.context):
+        build = service_fields.parse_build(spec["build"], self.variables)
+        if self._is_in_dependency(build.context):
             declared.root = "."
             message = (
-                f"{build.context} is not in the repository but comes with its dependencies; the build is generated"
+                f"{build.context} belongs to an installed dependency and is not in the repository; a "
+                "Dockerfile is generated instead."
             )
-            self._warn("generated-build", message, given["build"], "info")
+            self._warn("generated-build", message, spec["build"], "info")
             return
         declared.root = build.context
-        self._take(declared, "build", given["build"], build)
+        self._set_fact(declared, "build", spec["build"], build)
 
-    def _installed(self, folder: str) -> bool:
-        return not IGNORED.isdisjoint(folder.split("/")) and not self.files.exists(f"{folder}/Dockerfile")
+    def _is_in_dependency(self, directory: str) -> bool:
+        return not IGNORED_DIRS.isdisjoint(directory.split("/")) and not self.files.exists(f"{directory}/Dockerfile")
 
-    def _environment(self, declared: Declared, given: dict[str, Node]) -> None:
-        settings: dict[str, fields.Setting] = {}
-        for each in fields.env_files(given.get("env_file")):
-            found = env_file(self.files, each.path, None if each.raw else self.variables)
-            if found is None and each.required:
-                found = self._example(each)
-            settings |= {name: fields.Setting(value, each.node.line) for name, value in (found or {}).items()}
-        if "environment" in given:
-            settings |= fields.environment(given["environment"], self.variables)
-        if settings:
-            env = tuple(self._variable(name, s) for name, s in settings.items() if fields.env_name(name))
+    def _add_environment(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+        values: dict[str, service_fields.DeclaredEnvValue] = {}
+        for entry in service_fields.parse_env_files(spec.get("env_file")):
+            found = read_env_file(self.files, entry.path, None if entry.raw else self.variables)
+            if found is None and entry.required:
+                found = self._read_sample_env(entry)
+            values |= {
+                name: service_fields.DeclaredEnvValue(value, entry.node.line) for name, value in (found or {}).items()
+            }
+        if "environment" in spec:
+            values |= service_fields.parse_environment(spec["environment"], self.variables)
+        if values:
+            env = tuple(
+                self._variable(name, s) for name, s in values.items() if service_fields.is_valid_env_name(name)
+            )
             declared.facts["env"] = env
-            declared.clues += [Clue(f"env.{name}", "", self.path, setting.line) for name, setting in settings.items()]
+            declared.evidence += [
+                FieldEvidence(f"env.{name}", "", self.path, entry_value.line) for name, entry_value in values.items()
+            ]
 
-    def _example(self, missing: fields.EnvFile) -> dict[str, str]:
-        """What everybody copies, without what only holds on their machine and keys that should be nobody else's."""
-        names = (f"{missing.path}{joint}{name}" for name in EXAMPLES for joint in ".-_")
+    def _read_sample_env(self, missing: service_fields.EnvFileEntry) -> dict[str, str]:
+        """Read the sample of a missing env file, without local-only values and placeholder keys."""
+        names = (f"{missing.path}{separator}{name}" for name in ENV_EXAMPLE_SUFFIXES for separator in ".-_")
         path = next((name for name in names if self.files.exists(name)), None)
         if path is None:
-            message = f"{missing.path} is not in the repository; set its values on the app"
+            message = f"{missing.path} is not in the repository; set its variables on the application."
             self._warn("env-file-missing", message, missing.node)
             return {}
-        self._warn("env-file-example", f"{path} stands for {missing.path}, which is not there", missing.node, "info")
-        given = env_file(self.files, path, None if missing.raw else self.variables) or {}
-        return {name: value for name, value in given.items() if travels(name, value)}
+        self._warn(
+            "env-file-example",
+            f"{missing.path} is not in the repository; {path} is used instead.",
+            missing.node,
+            "info",
+        )
+        values = read_env_file(self.files, path, None if missing.raw else self.variables) or {}
+        return {name: value for name, value in values.items() if is_portable_env_value(name, value)}
 
-    def _variable(self, name: str, setting: fields.Setting) -> EnvVar:
-        """A service's other host names (`container_name`, `my_db`) become the component's."""
-        value = setting.value
+    def _variable(self, name: str, entry: service_fields.DeclaredEnvValue) -> EnvVar:
+        """Build a variable, replacing service aliases in its value (`my_db`) with component names."""
+        value = entry.value
         for alias, component in self.aliases.items():
-            if value and alias != component and alias in value and not is_address(alias):
+            if value and alias != component and alias in value and not is_ipv4_address(alias):
                 value = re.sub(rf"(?<![\w.-]){re.escape(alias)}(?![\w.-])", component, value)
-        return EnvVar(name=name, value=value, required=setting.required)
+        return EnvVar(name=name, value=value, required=entry.required)
 
-    def _mounts(self, declared: Declared, given: dict[str, Node]) -> Mounts:
-        """What of the repository is mounted comes into the image, unless its build puts it there itself."""
-        mounts = mounted(self.files, given["volumes"]) if "volumes" in given else Mounts()
-        kept = [self.sharing.kept(declared.name, declared.name, each) for each in mounts.volumes.values()]
-        for item in given["volumes_from"].items("volumes_from") if "volumes_from" in given else ():
-            kept += self._of_another(declared.name, item)
-        if kept:
-            place = given.get("volumes") or given["volumes_from"]
-            self._take(declared, "volumes", place, tuple({volume.path: volume for volume in kept}.values()))
-        build: Build | None = declared.facts.get("build")
-        baked = [(s, t) for s, t in mounts.baked if not (build and lies_there(self.files, build, s, t))]
-        for source, target in baked:
-            message = f"{source} is not mounted but copied into the image at {target}: changes come with a deployment"
-            self._warn("baked", message, given["volumes"], "info")
-        if baked:
-            declared.facts["baked"] = tuple(baked)
+    def _add_mounts(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> ServiceMounts:
+        """Apply the mounts. Mounted repository files are copied into the image unless the build already does so."""
+        mounts = translate_mounts(self.files, spec["volumes"]) if "volumes" in spec else ServiceMounts()
+        volumes = [
+            self.shared_volumes.register(declared.name, declared.name, mount) for mount in mounts.volumes.values()
+        ]
+        for item in spec["volumes_from"].items("volumes_from") if "volumes_from" in spec else ():
+            volumes += self._volumes_from(declared.name, item)
+        if volumes:
+            source_node = spec.get("volumes") or spec["volumes_from"]
+            self._set_fact(
+                declared, "volumes", source_node, tuple({volume.path: volume for volume in volumes}.values())
+            )
+        build: BuildSpec | None = declared.facts.get("build")
+        bind_mounts = [
+            (s, t) for s, t in mounts.bind_mounts if not (build and is_copied_by_build(self.files, build, s, t))
+        ]
+        for source, target in bind_mounts:
+            message = (
+                f"{source} is copied into the image at {target} instead of mounted; changes need a new deployment."
+            )
+            self._warn("baked", message, spec["volumes"], "info")
+        if bind_mounts:
+            declared.facts["bind_mounts"] = tuple(bind_mounts)
         for code, message, node in mounts.notes:
             self._warn(code, message, node, "info" if code == "no-effect" else "warning")
-        if mounts.kernel:
-            _look_inside(declared, mounts)
+        if mounts.kernel_paths:
+            _rewrite_kernel_paths(declared, mounts)
         return mounts
 
-    def _of_another(self, component: str, item: Node) -> list[Volume]:
+    def _volumes_from(self, component: str, item: YamlNode) -> list[Volume]:
         name, _, mode = item.text("volumes_from").partition(":")
         if name == "container":
             return []
         if name not in self.services:
-            raise item.refuse(
-                f"there is no service {name!r} whose volumes it could have", did_you_mean(name, self.names)
-            )
-        theirs = self.services[name].mapping(name).get("volumes")
-        found = mounted(self.files, theirs).volumes.values() if theirs else ()
-        kept = [self.sharing.kept(component, self.names[name], each) for each in found]
-        return [volume.model_copy(update={"read_only": True}) if mode == "ro" else volume for volume in kept]
+            raise item.error(f"volumes_from refers to unknown service {name!r}.", did_you_mean(name, self.names))
+        source_node = self.services[name].mapping(name).get("volumes")
+        mounts = translate_mounts(self.files, source_node).volumes.values() if source_node else ()
+        volumes = [self.shared_volumes.register(component, self.names[name], mount) for mount in mounts]
+        return [volume.model_copy(update={"read_only": True}) if mode == "ro" else volume for volume in volumes]
 
-    def _files(self, declared: Declared, given: dict[str, Node]) -> None:
-        """A definition without content is somebody else's, who has to say what is in it."""
-        found: list[File] = []
-        for what in ("configs", "secrets"):
-            if what in given:
-                files = put(self.files, given[what], what, self.project[what], self.variables)
-                found += [made_up(file) if what == "secrets" and file.value is None else file for file in files]
+    def _add_files(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+        """Apply `configs` and `secrets`.
+
+        Missing content is generated where possible, or else requested from the user.
+        """
+        found: list[ContainerFile] = []
+        for section in ("configs", "secrets"):
+            if section in spec:
+                files = parse_file_mounts(self.files, spec[section], section, self.project[section], self.variables)
+                found += [
+                    fill_secret_file(file) if section == "secrets" and file.value is None else file for file in files
+                ]
         for file in found:
             if file.value is None and file.secret is None:
-                how = f"--secret {declared.name}.file.{file.name}=NAME"
-                message = f"{declared.name}: what is in {file.path} is not in the repository; say it with {how}"
-                self._warn("file-missing", message, given["secrets" if file.path.startswith("/run/") else "configs"])
+                option = f"--secret {declared.name}.file.{file.name}=NAME"
+                message = (
+                    f"{declared.name}: the content of {file.path} is not in the repository. Provide it with {option}."
+                )
+                self._warn("file-missing", message, spec["secrets" if file.path.startswith("/run/") else "configs"])
         if found:
             declared.facts["files"] = tuple(found)
-            declared.clues.append(Clue("files", ", ".join(file.path for file in found), self.path))
+            declared.evidence.append(FieldEvidence("files", ", ".join(file.path for file in found), self.path))
 
-    def _container(self, declared: Declared, given: dict[str, Node], mounts: Mounts) -> None:
-        asked = dict(given)
-        if (most := fields.processes(given)) is not None:
-            asked["pids_limit"] = most
-        for name, node in options.of_the_host(asked.get("sysctls")):
-            self._warn("withheld", f"{declared.name}.sysctls: {name} counts for the whole host", node)
+    def _add_container_options(
+        self, declared: DeclaredComponent, spec: dict[str, YamlNode], mounts: ServiceMounts
+    ) -> None:
+        container_spec = dict(spec)
+        if (pids_limit := service_fields.find_pids_limit(spec)) is not None:
+            container_spec["pids_limit"] = pids_limit
+        for name, node in container_options.find_host_sysctls(container_spec.get("sysctls")):
+            self._warn("withheld", f"{declared.name}.sysctls: {name} is blocked: it affects the whole host.", node)
         labels: dict[str, str] = {}
-        for node in given["label_file"].items("label_file") if "label_file" in given else ():
-            labels |= options.free(env_file(self.files, inside(node.raw) or "") or {})
-        container = options.container(asked, labels, mounts.tmpfs)
-        if container != Container():
+        for node in spec["label_file"].items("label_file") if "label_file" in spec else ():
+            labels |= container_options.drop_reserved_labels(
+                read_env_file(self.files, to_repository_path(node.raw) or "") or {}
+            )
+        container = container_options.parse_container_options(container_spec, labels, mounts.tmpfs)
+        if container != ContainerOptions():
             declared.facts["container"] = container
-            said = container.model_dump(exclude_defaults=True)
-            declared.clues.append(Clue("container", ", ".join(said), self.path, next(iter(given.values())).line))
-        if capabilities := fields.added_capabilities(given):
-            self._take(declared, "capabilities", given["cap_add"], capabilities)
-        for node, loopback in fields.outside(given["ports"]) if "ports" in given else ():
-            wish = f"{declared.name}.ports: {node.raw or 'host_ip'}"
+            non_default = container.model_dump(exclude_defaults=True)
+            declared.evidence.append(
+                FieldEvidence("container", ", ".join(non_default), self.path, next(iter(spec.values())).line)
+            )
+        if capabilities := service_fields.effective_capabilities(spec):
+            self._set_fact(declared, "capabilities", spec["cap_add"], capabilities)
+        for node, loopback in service_fields.find_host_ip_bindings(spec["ports"]) if "ports" in spec else ():
+            subject = f"{declared.name}.ports: {node.raw or 'host_ip'}"
             if loopback:
-                message = f"{wish} is for this machine alone: it is published only where nothing else is"
+                message = f"{subject} is bound to loopback, so it is published only if no other port is."
                 self._warn("not-published", message, node, "info")
             else:
                 message = (
-                    f"{wish} asks for one address; published ports are on that of docker.publish_address."
-                    f" --set {declared.name}.publish=no keeps it inside"
+                    f"{subject} requests a specific host address, but ports are published on "
+                    f"docker.publish_address. Use --set {declared.name}.publish=no to keep it private."
                 )
                 self._warn("published-wider", message, node)
 
-    def _edges(self, name: str, service: Node) -> None:
-        given = service.mapping(name)
-        for node, needed, condition, sure in [
-            *needs.depends_on(given.get("depends_on")),
-            *needs.links(given.get("links")),
+    def _add_edges(self, name: str, service: YamlNode) -> None:
+        spec = service.mapping(name)
+        for node, target, condition, confidence in [
+            *dependencies.parse_depends_on(spec.get("depends_on")),
+            *dependencies.parse_links(spec.get("links")),
         ]:
-            if needed not in self.names and needs.optional(node):
+            if target not in self.names and dependencies.is_optional_dependency(node):
                 continue
-            if needed not in self.names:
-                raise node.refuse(
-                    f"{name} needs {needed!r}, which is no service here", did_you_mean(needed, self.names)
+            if target not in self.names:
+                raise node.error(f"{name} depends on unknown service {target!r}.", did_you_mean(target, self.names))
+            edge = Edge(from_=self.names[name], to=self.names[target], type="order", condition=condition)
+            if edge.to not in [known.to for known in self.declaration.edges if known.from_ == edge.from_]:
+                self.declaration.edges.append(edge)
+                field_evidence = FieldEvidence(
+                    f"{edge.from_}->{edge.to}", condition, node.path, node.line, confidence
                 )
-            edge = Edge(from_=self.names[name], to=self.names[needed], type="order", condition=condition)
-            if edge.to not in [known.to for known in self.structure.edges if known.from_ == edge.from_]:
-                self.structure.edges.append(edge)
-                clue = Clue(f"{edge.from_}->{edge.to}", condition, node.path, node.line, sure)
-                self.structure.edge_clues.append(clue)
+                self.declaration.edge_evidence.append(field_evidence)
 
-    def _warn(self, code: str, message: str, node: Node, severity: Any = "warning") -> None:
-        self.structure.warnings.append(
-            Warning(code=code, message=message, file=node.path, line=node.line, severity=severity)
+    def _warn(self, code: str, message: str, node: YamlNode, severity: Any = "warning") -> None:
+        self.declaration.warnings.append(
+            AnalysisWarning(code=code, message=message, file=node.path, line=node.line, severity=severity)
         )
 
 
-_PLACEHOLDER = re.compile(r"(?:[A-Z]+(?::[A-Z]+)?)?")
-"""`UID:GID`, as documentation has it for everybody to fill in: nobody is called like that."""
+_VERDICTS = {"no-effect": "is ignored", "withheld": "is blocked", "not-supported": "is not supported"}
+_USER_PLACEHOLDER = re.compile(r"(?:[A-Z]+(?::[A-Z]+)?)?")
+"""A placeholder such as `UID:GID` that users are meant to fill in. It is not a real user name."""
 
 
-def _look_inside(declared: Declared, mounts: Mounts) -> None:
-    """A monitor that is told where the host's kernel shows itself doesn't start when nothing is there."""
+def _rewrite_kernel_paths(declared: DeclaredComponent, mounts: ServiceMounts) -> None:
+    """Rewrite host kernel paths in the command and environment.
+
+    Monitoring agents fail to start if they do not exist.
+    """
     for name in {"command", "entrypoint"} & declared.facts.keys():
-        declared.facts[name] = tuple(mounts.by_own_kernel(word) for word in declared.facts[name])
+        declared.facts[name] = tuple(mounts.rewrite_kernel_paths(word) for word in declared.facts[name])
     if env := declared.facts.get("env"):
-        told = (
-            each.model_copy(update={"value": mounts.by_own_kernel(each.value)}) if each.value else each
-            for each in env
+        rewritten = (
+            variable.model_copy(update={"value": mounts.rewrite_kernel_paths(variable.value)})
+            if variable.value
+            else variable
+            for variable in env
         )
-        declared.facts["env"] = tuple(told)
+        declared.facts["env"] = tuple(rewritten)
 
 
-_FIELDS: tuple[tuple[str, str, Callable[[Node], Any]], ...] = (
+_FIELDS: tuple[tuple[str, str, Callable[[YamlNode], Any]], ...] = (
     ("image", "image", lambda node: node.text("image").strip() or None),
-    ("command", "command", lambda node: fields.command(node, "command")),
-    ("entrypoint", "entrypoint", lambda node: fields.command(node, "entrypoint")),
-    ("ports", "ports", fields.ports),
-    ("expose", "ports", fields.expose),
-    ("healthcheck", "health", fields.health),
-    ("deploy", "resources", fields.resources),
-    ("deploy", "replicas", fields.replicas),
-    ("user", "user", lambda node: None if _PLACEHOLDER.fullmatch(said := node.text("user")) else said),
+    ("command", "command", lambda node: service_fields.parse_command(node, "command")),
+    ("entrypoint", "entrypoint", lambda node: service_fields.parse_command(node, "entrypoint")),
+    ("ports", "ports", service_fields.parse_ports),
+    ("expose", "ports", service_fields.parse_expose),
+    ("healthcheck", "health", service_fields.parse_healthcheck),
+    ("deploy", "resources", service_fields.parse_resources),
+    ("deploy", "replicas", service_fields.parse_replicas),
+    ("user", "user", lambda node: None if _USER_PLACEHOLDER.fullmatch(user := node.text("user")) else user),
     ("working_dir", "working_dir", lambda node: node.text("working_dir") or None),
-    ("deploy", "kind", fields.job),
+    ("deploy", "kind", service_fields.parse_deploy_mode),
 )

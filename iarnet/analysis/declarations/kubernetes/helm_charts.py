@@ -1,84 +1,100 @@
-"""Helm charts, as far as their values name images, ports and room. A template is never rendered."""
+"""Detection of images, ports and resources in the values of Helm charts. Templates are never rendered."""
 
 import posixpath
 import re
 
-from iarnet.analysis.base import Clue, Declared, Files
-from iarnet.analysis.declarations.kubernetes.fields import health, number, resources, shown
-from iarnet.analysis.declarations.manifests import DEPTH, LIMIT, at, text_of
-from iarnet.analysis.declarations.yaml_tree import Node, documents
-from iarnet.analysis.names import component_name
+from iarnet.analysis.base import DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import to_component_name
+from iarnet.analysis.declarations.kubernetes.container_fields import (
+    flatten_for_evidence,
+    parse_container_resources,
+    parse_positive_int,
+    parse_probe,
+)
+from iarnet.analysis.declarations.kubernetes.manifests import MAX_MANIFEST_CHARS, MAX_MANIFEST_DEPTH
+from iarnet.analysis.declarations.yaml_tree import YamlNode, get_node, parse_yaml_documents, scalar_text
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import Warning
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import Port
 
-MAX_CHARTS = 30
-_PORTS = (("containerPort",), ("service", "targetPort"), ("service", "internalPort"), ("service", "port"))
+_MAX_CHARTS = 30
+_PORT_KEYS = (("containerPort",), ("service", "targetPort"), ("service", "internalPort"), ("service", "port"))
 
 
-def charts(files: Files, warnings: list[Warning]) -> list[Declared]:
-    """What the values of each chart declare: at the top under the chart's own name, else by the names there."""
-    found: list[Declared] = []
-    for path in files.named(("Chart.yaml",), depth=DEPTH)[:MAX_CHARTS]:
-        folder = posixpath.dirname(path)
-        values = posixpath.join(folder, "values.yaml")
+def read_helm_charts(files: RepoFiles, warnings: list[AnalysisWarning]) -> list[DeclaredComponent]:
+    """Return the components that the charts' `values.yaml` files declare, and append problems to `warnings`.
+
+    A top-level image is named after the chart, and a nested one after its key.
+    """
+    found: list[DeclaredComponent] = []
+    for path in files.find_by_name(("Chart.yaml",), depth=MAX_MANIFEST_DEPTH)[:_MAX_CHARTS]:
+        directory = posixpath.dirname(path)
+        values = posixpath.join(directory, "values.yaml")
         try:
-            chart, given = _document(files, path), _document(files, values)
-            own = (text_of(at(chart, "name")) or posixpath.basename(folder)).removesuffix("-chart")
-            below = given.value if given and isinstance(given.value, dict) else {}
-            named = [(own, given), *below.items()]
-            written = _written_port(files, folder)
-            found += [declared for name, node in named if node and (declared := _declared(name, node, written))]
+            chart, root = _document(files, path), _document(files, values)
+            chart_name = (scalar_text(get_node(chart, "name")) or posixpath.basename(directory)).removesuffix(
+                "-chart"
+            )
+            children = root.value if root and isinstance(root.value, dict) else {}
+            named = [(chart_name, root), *children.items()]
+            template_port = _template_port(files, directory)
+            found += [
+                declared for name, node in named if node and (declared := _read_component(name, node, template_port))
+            ]
         except InvalidComponent as error:
-            message = f"{values} can't be read: {error.message[:200]}"
-            warnings.append(Warning(code="broken-manifest", message=message, file=values))
+            message = f"Cannot read {values}: {error.message[:200]}"
+            warnings.append(AnalysisWarning(code="broken-manifest", message=message, file=values))
     return found
 
 
-def _document(files: Files, path: str) -> Node | None:
+def _document(files: RepoFiles, path: str) -> YamlNode | None:
     text = files.text(path) or ""
-    read = documents(text, path) if 0 < len(text) <= LIMIT else []
+    read = parse_yaml_documents(text, path) if 0 < len(text) <= MAX_MANIFEST_CHARS else []
     return read[0] if read else None
 
 
-def _written_port(files: Files, folder: str) -> Clue | None:
-    """The container's port where the templates have it as a number: the service's is another one then."""
-    for path in files.ending((".yaml", ".yml"), posixpath.join(folder, "templates"), 1):
-        found = _CONTAINER_PORT.search((files.text(path) or "")[:LIMIT])
+def _template_port(files: RepoFiles, directory: str) -> FieldEvidence | None:
+    """Find a literal `containerPort` in the templates. It takes precedence over the Service port."""
+    for path in files.find_by_suffix((".yaml", ".yml"), posixpath.join(directory, "templates"), 1):
+        found = _CONTAINER_PORT.search((files.text(path) or "")[:MAX_MANIFEST_CHARS])
         if found and 0 < int(found[1]) < 65536:
-            return Clue("ports", found[1], path, found.string.count("\n", 0, found.start()) + 1)
+            return FieldEvidence("ports", found[1], path, found.string.count("\n", 0, found.start()) + 1)
     return None
 
 
 _CONTAINER_PORT = re.compile(r"\bcontainerPort:[ \t]{0,9}(\d{1,5})\b")
 
 
-def _declared(name: str, node: Node, written: Clue | None) -> Declared | None:
-    given = at(node, "image")
-    repository = text_of(at(given, "repository")) or text_of(at(given, "name")) or text_of(given)
-    if given is None or not repository or not isinstance(node.value, dict):
+def _read_component(name: str, node: YamlNode, template_port: FieldEvidence | None) -> DeclaredComponent | None:
+    image = get_node(node, "image")
+    repository = (
+        scalar_text(get_node(image, "repository")) or scalar_text(get_node(image, "name")) or scalar_text(image)
+    )
+    if image is None or not repository or not isinstance(node.value, dict):
         return None
-    tag = text_of(at(given, "tag"))
-    declared = Declared(component_name(name))
+    tag = scalar_text(get_node(image, "tag"))
+    declared = DeclaredComponent(to_component_name(name))
     facts = declared.facts
     facts["image"] = f"{repository}:{tag}" if tag else repository
-    declared.clues.append(Clue("component", facts["image"], given.path, given.line))
-    taken: list[tuple[str, Node | None, object]] = []
-    port = next((found for keys in _PORTS if number(found := at(node, *keys))), None)
-    if written and not number(at(node, "containerPort")):
-        facts["ports"] = (Port(port=int(written.value)),)
-        declared.clues.append(written)
+    declared.evidence.append(FieldEvidence("component", facts["image"], image.path, image.line))
+    candidates: list[tuple[str, YamlNode | None, object]] = []
+    port = next((found for keys in _PORT_KEYS if parse_positive_int(found := get_node(node, *keys))), None)
+    if template_port and not parse_positive_int(get_node(node, "containerPort")):
+        facts["ports"] = (Port(port=int(template_port.value)),)
+        declared.evidence.append(template_port)
     else:
-        taken.append(("ports", port, (Port(port=number(port) or 1),)))
-    taken.append(("resources", at(node, "resources"), resources(at(node, "resources"))))
-    count = at(node, "replicaCount") or at(node, "replicas")
-    taken.append(("replicas", count, number(count)))
-    probe = at(node, "readinessProbe") or at(node, "livenessProbe")
-    taken.append(("health", probe, health(probe, node) if probe else None))
-    for fact, place, value in taken:
-        if place and value:
+        candidates.append(("ports", port, (Port(port=parse_positive_int(port) or 1),)))
+    candidates.append(
+        ("resources", get_node(node, "resources"), parse_container_resources(get_node(node, "resources")))
+    )
+    count = get_node(node, "replicaCount") or get_node(node, "replicas")
+    candidates.append(("replicas", count, parse_positive_int(count)))
+    probe = get_node(node, "readinessProbe") or get_node(node, "livenessProbe")
+    candidates.append(("health", probe, parse_probe(probe, node) if probe else None))
+    for fact, source, value in candidates:
+        if source and value:
             facts[fact] = value
-            declared.clues.append(Clue(fact, shown(place), place.path, place.line))
-    if text_of(at(node, "ingress", "enabled")) == "true":
+            declared.evidence.append(FieldEvidence(fact, flatten_for_evidence(source), source.path, source.line))
+    if scalar_text(get_node(node, "ingress", "enabled")) == "true":
         facts["publish"] = "auto"
     return declared

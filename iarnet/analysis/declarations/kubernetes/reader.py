@@ -1,148 +1,199 @@
-"""Kubernetes manifests and Helm charts: what they say of the programs in the repository, and what else they run.
+"""Detection of components from Kubernetes manifests and Helm charts.
 
-A workload belongs to the folder whose program its image holds: the one of the same name, or the only one that is
-left. Images that are no folder's are run when they are a service's or an official one (`nginx:1.27`); others are
-somebody's builds of code that may well be here, and are left out.
+A workload is matched to the source directory that has its image's name, or to the only unmatched directory. An
+unmatched image is run if it is a known backing service or an official image (`nginx:1.27`). Other images may be
+builds of code in this repository, and are skipped.
 """
 
 import posixpath
 
-from iarnet.analysis import services
-from iarnet.analysis.base import Clue, Declared, Files, Structure
-from iarnet.analysis.declarations.compose.needs import can_be_found
-from iarnet.analysis.declarations.dockerfile import dockerfiles, home
-from iarnet.analysis.declarations.kubernetes.fields import container_facts
-from iarnet.analysis.declarations.kubernetes.helm_charts import charts
-from iarnet.analysis.declarations.kubernetes.hosts import hosts, published, readdress
-from iarnet.analysis.declarations.manifests import WORKLOADS, Manifest, Manifests, at, each, manifests, text_of
-from iarnet.analysis.folders import manifests as program_files
-from iarnet.analysis.names import component_name, unique, words
+from iarnet.analysis import backing_services
+from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import make_unique_name, to_component_name, word_set
+from iarnet.analysis.declarations.compose.dependencies import is_usable_alias
+from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, infer_project_directory
+from iarnet.analysis.declarations.kubernetes.container_fields import read_container_facts
+from iarnet.analysis.declarations.kubernetes.helm_charts import read_helm_charts
+from iarnet.analysis.declarations.kubernetes.manifests import (
+    WORKLOAD_KINDS,
+    KubernetesManifests,
+    KubernetesObject,
+    load_kubernetes_manifests,
+)
+from iarnet.analysis.declarations.kubernetes.service_addresses import (
+    find_exposed_components,
+    resolve_service_targets,
+    rewrite_service_addresses,
+)
+from iarnet.analysis.declarations.yaml_tree import get_node, list_items, scalar_text
+from iarnet.analysis.directory_roles import find_manifests as program_files
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import Warning
+from iarnet.models.analysis import AnalysisWarning
 
-DEPTH = 4
-_OFFICIAL = words("nginx httpd caddy traefik haproxy varnish adminer phpmyadmin mongo-express zookeeper consul vault")
+_MAX_DEPTH = 4
+_OFFICIAL_IMAGES = word_set(
+    "nginx httpd caddy traefik haproxy varnish adminer phpmyadmin mongo-express zookeeper consul vault"
+)
 
 
-class Kubernetes:
+class KubernetesReader:
+    """Reads workloads from manifests and Helm values, and matches them to source directories."""
+
     name = "kubernetes"
-    whole = False
+    describes_whole_app = False
 
-    def read(self, files: Files) -> Structure | None:
-        structure = Structure()
-        all_of = manifests(files)
-        structure.warnings += all_of.warnings
-        declared = _workloads(all_of, structure.warnings)
-        taken = {one.name for one in declared}
-        values = [one for one in charts(files, structure.warnings) if one.name not in taken]
-        _place([*declared, *values], _folders(files), structure, {one.name for one in values})
-        return structure if structure.components or structure.warnings else None
+    def read(self, files: RepoFiles) -> Declaration | None:
+        """Return the workloads as components, or None if the repository has none."""
+        declaration = Declaration()
+        manifests = load_kubernetes_manifests(files)
+        declaration.warnings += manifests.warnings
+        declared = _read_workloads(manifests, declaration.warnings)
+        taken = {entry.name for entry in declared}
+        values = [entry for entry in read_helm_charts(files, declaration.warnings) if entry.name not in taken]
+        _match_to_sources(
+            [*declared, *values], _source_directories(files), declaration, {entry.name for entry in values}
+        )
+        return declaration if declaration.components or declaration.warnings else None
 
 
-def _workloads(all_of: Manifests, warnings: list[Warning]) -> list[Declared]:
-    found: list[Declared] = []
-    made_by: dict[str, Manifest] = {}
-    for manifest in all_of.of(*WORKLOADS):
+def _read_workloads(manifests: KubernetesManifests, warnings: list[AnalysisWarning]) -> list[DeclaredComponent]:
+    found: list[DeclaredComponent] = []
+    workloads: dict[str, KubernetesObject] = {}
+    for manifest in manifests.of_kind(*WORKLOAD_KINDS):
         try:
-            declared = _declared(manifest, all_of, warnings)
+            declared = _read_workload(manifest, manifests, warnings)
         except InvalidComponent as error:
-            message = f"{manifest.name} can't be read: {error.message[:200]}"
-            warnings.append(Warning(code="broken-manifest", message=message, file=manifest.node.path))
+            message = f"Cannot read {manifest.name}: {error.message[:200]}"
+            warnings.append(AnalysisWarning(code="broken-manifest", message=message, file=manifest.node.path))
             continue
         if declared:
-            declared.name = unique(declared.name, made_by)
-            made_by[declared.name] = manifest
+            declared.name = make_unique_name(declared.name, workloads)
+            workloads[declared.name] = manifest
             found.append(declared)
-    known = hosts(all_of, made_by)
-    outside = published(all_of, known)
+    targets = resolve_service_targets(manifests, workloads)
+    exposed = find_exposed_components(manifests, targets)
     for declared in found:
-        readdress(declared, known)
-        named = dict.fromkeys(host.name for host in known if host.component == declared.name)
-        if aliases := tuple(name for name in named if can_be_found(name, made_by)):
+        rewrite_service_addresses(declared, targets)
+        named = dict.fromkeys(host.name for host in targets if host.component == declared.name)
+        if aliases := tuple(name for name in named if is_usable_alias(name, workloads)):
             declared.facts["aliases"] = aliases
-        if declared.name in outside:
+        if declared.name in exposed:
             declared.facts["publish"] = "auto"
     return found
 
 
-def _declared(manifest: Manifest, all_of: Manifests, warnings: list[Warning]) -> Declared | None:
-    containers = [one for one in each(at(manifest.pod(), "containers")) if text_of(at(one, "image"))]
+def _read_workload(
+    manifest: KubernetesObject, manifests: KubernetesManifests, warnings: list[AnalysisWarning]
+) -> DeclaredComponent | None:
+    containers = [
+        entry
+        for entry in list_items(get_node(manifest.pod_spec(), "containers"))
+        if scalar_text(get_node(entry, "image"))
+    ]
     if not containers:
         return None
-    image = text_of(at(containers[0], "image"))
-    facts, clues = container_facts(manifest, containers[0], all_of)
-    facts["image"] = all_of.images.get(services.split_image(image)[0], image)
+    image = scalar_text(get_node(containers[0], "image"))
+    facts, evidence = read_container_facts(manifest, containers[0], manifests)
+    facts["image"] = manifests.images.get(backing_services.split_image_reference(image)[0], image)
     if manifest.kind == "Job":
         facts["kind"] = "job"
-    place = manifest.node
-    for other in [*containers[1:], *each(at(manifest.pod(), "initContainers"))]:
-        message = f"{text_of(at(other, 'name'))} runs beside {manifest.name} in its pod, which is not done here"
-        warnings.append(Warning(code="not-run", message=message, file=other.path, line=other.line, severity="info"))
-    clue = Clue("component", facts["image"], place.path, place.line)
-    return Declared(component_name(manifest.name), None, facts, [clue, *clues])
+    node = manifest.node
+    for other in [*containers[1:], *list_items(get_node(manifest.pod_spec(), "initContainers"))]:
+        message = (
+            f"Container {scalar_text(get_node(other, 'name'))} of {manifest.name} is skipped: sidecar and "
+            "init containers are not supported."
+        )
+        warnings.append(
+            AnalysisWarning(code="not-run", message=message, file=other.path, line=other.line, severity="info")
+        )
+    field_evidence = FieldEvidence("component", facts["image"], node.path, node.line)
+    return DeclaredComponent(to_component_name(manifest.name), None, facts, [field_evidence, *evidence])
 
 
-def _folders(files: Files) -> dict[str, str]:
-    """Folders with a Dockerfile, and with a program that has none, by the names that images of theirs may have."""
-    found = {home(files, path) for path in dockerfiles(files)}
-    programs = {posixpath.dirname(path) or "." for path in program_files(files, ".", DEPTH)}
-    found |= {folder for folder in programs if not any(f"{folder}/".startswith(f"{known}/") for known in found)}
+def _source_directories(files: RepoFiles) -> dict[str, str]:
+    """Map likely image names to the directories that contain a Dockerfile or a project."""
+    found = {infer_project_directory(files, path) for path in find_runnable_dockerfiles(files)}
+    programs = {posixpath.dirname(path) or "." for path in program_files(files, ".", _MAX_DEPTH)}
+    found |= {
+        directory for directory in programs if not any(f"{directory}/".startswith(f"{known}/") for known in found)
+    }
     found -= {"."} if len(found) > 1 and not files.exists("Dockerfile") else set()
-    return {component_name(posixpath.basename(folder)) if folder != "." else "": folder for folder in sorted(found)}
+    return {
+        to_component_name(posixpath.basename(directory)) if directory != "." else "": directory
+        for directory in sorted(found)
+    }
 
 
-def _place(declared: list[Declared], folders: dict[str, str], structure: Structure, charted: set[str]) -> None:
-    homes: dict[str, str] = {}
-    for one in list(declared):
-        folder = _home(one, folders)
-        if folder is not None and one.name in charted and folder in homes.values():
-            declared.remove(one)
-        elif folder is not None:
-            homes[one.name] = folder
-    open_images = {_base(one) for one in declared if one.name not in homes and not _runs_elsewhere(one)}
-    left = [folder for folder in folders.values() if folder not in homes.values()]
-    asked = " ".join(v.value or "" for one in declared if _is_service(one) for v in one.facts.get("env", ()))
-    for one in declared:
-        folder = homes.get(one.name)
-        if folder is None and len(left) == len(open_images) == 1 and _base(one) in open_images:
-            folder = left[0]
-        image, clue = one.facts["image"], one.clues[0]
-        if folder is not None:
-            one.root = folder
-            del one.facts["image"]
-        elif f"{one.name}:" not in asked and (one.name in charted or (folders and not _runs_elsewhere(one))):
-            message = f"{one.name} runs {image}, which nothing in the repository builds by that name; it is left out"
-            structure.warnings.append(
-                Warning(code="not-run", message=message, file=clue.file, line=clue.line, severity="info")
+def _match_to_sources(
+    declared: list[DeclaredComponent], directories: dict[str, str], declaration: Declaration, from_charts: set[str]
+) -> None:
+    matched: dict[str, str] = {}
+    for entry in list(declared):
+        directory = _find_source_directory(entry, directories)
+        if directory is not None and entry.name in from_charts and directory in matched.values():
+            declared.remove(entry)
+        elif directory is not None:
+            matched[entry.name] = directory
+    unmatched_images = {
+        _image_name(entry) for entry in declared if entry.name not in matched and not _is_third_party(entry)
+    }
+    unmatched_dirs = [directory for directory in directories.values() if directory not in matched.values()]
+    service_env = " ".join(
+        v.value or "" for entry in declared if _is_backing_service(entry) for v in entry.facts.get("env", ())
+    )
+    for entry in declared:
+        directory = matched.get(entry.name)
+        if (
+            directory is None
+            and len(unmatched_dirs) == len(unmatched_images) == 1
+            and _image_name(entry) in unmatched_images
+        ):
+            directory = unmatched_dirs[0]
+        image, field_evidence = entry.facts["image"], entry.evidence[0]
+        if directory is not None:
+            entry.root = directory
+            del entry.facts["image"]
+        elif f"{entry.name}:" not in service_env and (
+            entry.name in from_charts or (directories and not _is_third_party(entry))
+        ):
+            message = f"{entry.name} is skipped: nothing in the repository builds its image {image}."
+            declaration.warnings.append(
+                AnalysisWarning(
+                    code="not-run",
+                    message=message,
+                    file=field_evidence.file,
+                    line=field_evidence.line,
+                    severity="info",
+                )
             )
             continue
-        structure.components.append(one)
+        declaration.components.append(entry)
 
 
-def _home(declared: Declared, folders: dict[str, str]) -> str | None:
-    base = _base(declared)
+def _find_source_directory(declared: DeclaredComponent, directories: dict[str, str]) -> str | None:
+    base = _image_name(declared)
     for label in (base, declared.name):
-        if label in folders:
-            return folders[label]
-    if services.by_image(declared.facts["image"]):
+        if label in directories:
+            return directories[label]
+    if backing_services.find_service_by_image(declared.facts["image"]):
         return None
-    similar = [label for label in folders if label and _within(label, base)]
-    return folders[max(similar, key=len)] if similar else None
+    similar = [label for label in directories if label and _is_name_part(label, base)]
+    return directories[max(similar, key=len)] if similar else None
 
 
-def _within(label: str, base: str) -> bool:
+def _is_name_part(label: str, base: str) -> bool:
     return base.endswith(f"-{label}") or base.startswith(f"{label}-")
 
 
-def _base(declared: Declared) -> str:
-    return component_name(services.split_image(declared.facts["image"])[0].rsplit("/", 1)[-1])
+def _image_name(declared: DeclaredComponent) -> str:
+    return to_component_name(backing_services.split_image_reference(declared.facts["image"])[0].rsplit("/", 1)[-1])
 
 
-def _is_service(declared: Declared) -> bool:
-    return services.by_image(declared.facts["image"]) is not None
+def _is_backing_service(declared: DeclaredComponent) -> bool:
+    return backing_services.find_service_by_image(declared.facts["image"]) is not None
 
 
-def _runs_elsewhere(declared: Declared) -> bool:
-    """An image that is nobody's build of this code."""
+def _is_third_party(declared: DeclaredComponent) -> bool:
+    """Return whether the image is a known third-party image, not a build of this repository."""
     image = declared.facts["image"]
-    return _is_service(declared) or services.split_image(image)[0] in _OFFICIAL
+    return _is_backing_service(declared) or backing_services.split_image_reference(image)[0] in _OFFICIAL_IMAGES

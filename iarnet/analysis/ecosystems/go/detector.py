@@ -1,37 +1,43 @@
-"""Go modules: net/http, gin, echo, fiber, chi, grpc; one or several main packages."""
+"""Detector for Go modules with one or more main packages: net/http, Gin, Echo, Fiber, chi, gRPC and others."""
 
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from posixpath import basename, dirname, normpath
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.go import PROGRAM, GoBuild, compiling, go_recipe
-from iarnet.analysis.dockerfiles.packing import STAGE, Compiled
-from iarnet.analysis.ecosystems import commands
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles.compile_stages import COMPILE_STAGE_NAME, CompileStages
+from iarnet.analysis.dockerfiles.go import GO_BINARY_PATH, GoBuild, generate_go_dockerfile, go_build_stages
+from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK,
-    Listen,
-    Protocol,
-    Seen,
-    health_check,
-    health_route,
-    opened,
-    ports,
-    settings,
+    LOOPBACK_HOSTS,
+    CodeFacts,
+    PortProtocol,
+    SocketListener,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
 )
-from iarnet.analysis.ecosystems.configured import configured
-from iarnet.analysis.ecosystems.embedding import Pages, embedded
-from iarnet.analysis.ecosystems.go.code import GoModule, data_folders, read_code, read_module
-from iarnet.analysis.ecosystems.go.commands import serving_command
-from iarnet.analysis.ecosystems.manifests import join, line_of, shows
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.sizes import size
+from iarnet.analysis.ecosystems.config_file_ports import find_configured_listener
+from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.go.embedded_frontend import EmbeddedFrontend, find_embedded_frontend
+from iarnet.analysis.ecosystems.go.source_scanner import (
+    GoModule,
+    find_sqlite_directories,
+    read_go_module,
+    scan_go_packages,
+)
+from iarnet.analysis.ecosystems.go.subcommands import find_serve_subcommand
+from iarnet.analysis.ecosystems.manifests import find_line, has_match, join_path
+from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
 from iarnet.models.component import ComponentKind
 
 VERSIONS = tuple(f"1.{minor}" for minor in range(21, 27))
 
-# Framework by import, with the port that its documentation starts with.
+# Import path, framework name, and the default port in the framework's documentation.
 _FRAMEWORKS = (
     ("github.com/gin-gonic/gin", "gin", 8080),
     ("github.com/labstack/echo", "echo", 1323),
@@ -52,198 +58,232 @@ _FRAMEWORKS = (
     ("github.com/pocketbase/pocketbase", "pocketbase", 8090),
     ("google.golang.org/grpc", "grpc", 50051),
 )
-_STARTS = {"github.com/pocketbase/pocketbase": "serve --http=0.0.0.0:8090 --dir=pb_data"}
-"""What programs made of it are told, as they have no command of their own."""
+_START_ARGUMENTS = {"github.com/pocketbase/pocketbase": "serve --http=0.0.0.0:8090 --dir=pb_data"}
+"""Start arguments by library, for libraries that define the binary's subcommands themselves."""
 _MAIN_NAMES = ("server", "api", "web", "app", "main", "service", "http", "backend")
-_TOOLS = re.compile(
+_TOOL_NAME = re.compile(
     r"(?i)^(cli|ctl|tools?|gen|generate|seed|migrat(e|ions?)|lint|bench|client|example.*)$|ctl$|-(cli|gen|tests?|suites?|tools?)$"
 )
-_WORKERS = re.compile(r"(?i)worker|consumer|scheduler|cron|daemon|agent|bot|processor|listener|subscriber")
-_AGENT = re.compile(r"(?i)(?:^|[-_])agent$")
-"""Runs on the machines that a server looks after, and asks for the key that this gives out."""
-_LOOPS = re.compile(
+_WORKER_NAME = re.compile(r"(?i)worker|consumer|scheduler|cron|daemon|agent|bot|processor|listener|subscriber")
+_AGENT_NAME = re.compile(r"(?i)(?:^|[-_])agent$")
+"""An agent runs on the machines that the server manages, and needs a key that the server issues."""
+_LONG_RUNNING = re.compile(
     r"\bfor\s*\{|time\.NewTicker|\.Consume\(|\.Subscribe\(|asynq\.NewServer|select\s*\{\s*\}|ReadMessage\("
 )
-_WITH_C = ("github.com/mattn/go-sqlite3", "gorm.io/driver/sqlite", "github.com/jinzhu/gorm/dialects/sqlite")
-"""Packages, and modules that there is no other use for, which do nothing without a C compiler."""
-_USED = re.compile(r"^(?:use)?[ \t]{0,20}(\.{1,2}(?:/[\w./-]{0,200})?)[ \t]{0,20}(?://[^\n]{0,200})?$", re.MULTILINE)
-_ASSETS = ("templates", "template", "static", "public", "web", "views", "assets", "migrations", "config", "configs",
-           "conf", "html", "ui", "db", "locales", "i18n", "data", "certs", "www", "dist")  # fmt: skip
+_CGO_PACKAGES = ("github.com/mattn/go-sqlite3", "gorm.io/driver/sqlite", "github.com/jinzhu/gorm/dialects/sqlite")
+"""Packages and single-purpose modules that require cgo."""
+_WORKSPACE_USE = re.compile(
+    r"^(?:use)?[ \t]{0,20}(\.{1,2}(?:/[\w./-]{0,200})?)[ \t]{0,20}(?://[^\n]{0,200})?$", re.MULTILINE
+)
+_ASSET_DIRS = (
+    "templates", "template", "static", "public", "web", "views", "assets", "migrations", "config", "configs", "conf",
+    "html", "ui", "db", "locales", "i18n", "data", "certs", "www", "dist",
+)  # fmt: skip
 
 
 @dataclass(frozen=True)
-class _Main:
-    """A main package. `name`: of its binary; `start`: the command, which begins with the binary's path."""
+class _MainPackage:
+    """A main package. `binary` is the path of the executable in the image; `start` begins with it."""
 
-    folder: str
+    directory: str
     name: str
     start: str
     binary: str
 
 
-class Go:
+class GoDetector:
+    """Detects Go modules and their main packages."""
+
     name = "go"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        notes = Notes()
-        home = _module_root(files, root)
-        module = _module(files, home, notes) if home is not None else None
-        if module is None or (root != home and root not in module.mains()):
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the module's primary main package, with further services as its workers."""
+        evidence = EvidenceCollector()
+        module_root = _module_root(files, root)
+        module = _cached_module(files, module_root, evidence) if module_root is not None else None
+        if module is None or (root != module_root and root not in module.main_packages()):
             return None
-        mains = module.mains() if root == home else [root]
+        mains = module.main_packages() if root == module_root else [root]
         if not mains:
-            return _library(module, root, notes)
-        chosen = [_started(module, mains, start)] if start else _order(files, module, mains)
+            return _library_profile(module, root, evidence)
+        selected = (
+            [_declared_main_package(module, mains, start)] if start else _select_main_packages(files, module, mains)
+        )
         profiles = [
-            _profile(files, module, root, main, notes if i == 0 else Notes()) for i, main in enumerate(chosen)
+            _service_profile(files, module, root, main, evidence if i == 0 else EvidenceCollector())
+            for i, main in enumerate(selected)
         ]
-        return Profile(**{**profiles[0].__dict__, "workers": tuple(profiles[1:])})
+        return replace(profiles[0], workers=tuple(profiles[1:]))
 
 
-def _module(files: Files, home: str, notes: Notes) -> GoModule | None:
-    def read() -> tuple[GoModule | None, Notes]:
-        told = Notes()
-        return read_module(files, home, told), told
+def _cached_module(files: RepoFiles, module_root: str, evidence: EvidenceCollector) -> GoModule | None:
+    def read() -> tuple[GoModule | None, EvidenceCollector]:
+        module_evidence = EvidenceCollector()
+        return read_go_module(files, module_root, module_evidence), module_evidence
 
-    module, told = files.once(f"go {home}", read)
-    notes.clues += told.clues
-    notes.warnings += told.warnings
+    module, module_evidence = files.memoize(f"go {module_root}", read)
+    evidence.entries += module_evidence.entries
+    evidence.warnings += module_evidence.warnings
     return module
 
 
-def _seen(files: Files, module: GoModule, folder: str) -> Seen:
-    """What the program in a folder shows."""
-    return files.once(f"go {module.root} {folder}", lambda: read_code(module, module.reachable(folder))).copy()
+def _cached_facts(files: RepoFiles, module: GoModule, directory: str) -> CodeFacts:
+    """Return the facts of a main package and the packages that it imports."""
+    return files.memoize(
+        f"go {module.root} {directory}", lambda: scan_go_packages(module, module.reachable_packages(directory))
+    ).copy()
 
 
-def _module_root(files: Files, root: str) -> str | None:
-    """The folder of the go.mod that `root` belongs to."""
-    folder = root
+def _module_root(files: RepoFiles, root: str) -> str | None:
+    """Return the directory of the `go.mod` that covers `root`, or `root` itself if it has loose Go files."""
+    directory = root
     while True:
-        if files.exists(join(folder, "go.mod")):
-            return folder
-        if folder in ("", "."):
+        if files.exists(join_path(directory, "go.mod")):
+            return directory
+        if directory in ("", "."):
             return root if any(path.endswith(".go") for path in files.paths(root, 1)) else None
-        folder = dirname(folder) or "."
+        directory = dirname(directory) or "."
 
 
-def _library(module: GoModule, root: str, notes: Notes) -> Profile:
+def _library_profile(module: GoModule, root: str, evidence: EvidenceCollector) -> ProjectProfile:
     dependencies = frozenset(module.dependencies)
-    clues = tuple(notes.clues)
-    return Profile(
-        root=root, language="go", kind="job", dependencies=dependencies, clues=clues, runnable=False, context=root
+    entries = tuple(evidence.entries)
+    return ProjectProfile(
+        root=root,
+        language="go",
+        kind="job",
+        dependencies=dependencies,
+        evidence=entries,
+        runnable=False,
+        context=root,
     )
 
 
-def _name(module: GoModule, folder: str) -> str:
-    """Of its binary, as `go build` has it: a module's version is no part of it."""
-    name = basename(re.sub(r"/v\d+$", "", module.name)) if folder == module.root else basename(folder)
+def _binary_name(module: GoModule, directory: str) -> str:
+    """Return the binary name as `go build` derives it, without the module's major version suffix."""
+    name = basename(re.sub(r"/v\d+$", "", module.name)) if directory == module.root else basename(directory)
     return re.sub(r"[^\w.-]", "-", re.sub(r"^v\d+$", "app", name)) or "app"
 
 
-def _main(module: GoModule, folder: str) -> _Main:
-    name = _name(module, folder)
-    folders = module.reachable(folder)
-    imported = module.foreign(folders)
-    told = next((start for library, start in _STARTS.items() if library in imported), "")
-    return _Main(folder, name, f"./{name} {told or serving_command(module, folders, name)}".strip(), name)
-
-
-def _order(files: Files, module: GoModule, mains: list[str]) -> list[_Main]:
-    """What serves first, then workers; tools only when there is nothing else."""
-    if len(mains) == 1:
-        return [_main(module, mains[0])]
-    found = {folder: _main(module, folder) for folder in mains}
-    serving = {folder: _is_told(found[folder]) or bool(_seen(files, module, folder).listens) for folder in mains}
-    helps = {folder: _WORKERS.search(found[folder].name) is not None for folder in mains}
-    useful = [f for f in mains if not _TOOLS.search(found[f].name) and (serving[f] or helps[f])]
-    useful = [f for f in useful if not _AGENT.search(found[f].name)] or useful
-    ranked = sorted(
-        useful or mains[:1],
-        key=lambda f: (not serving[f], helps[f], found[f].name not in _MAIN_NAMES, f.count("/"), f),
+def _main_package(module: GoModule, directory: str) -> _MainPackage:
+    name = _binary_name(module, directory)
+    directories = module.reachable_packages(directory)
+    imported = module.import_paths(directories)
+    arguments = next((start for library, start in _START_ARGUMENTS.items() if library in imported), "")
+    return _MainPackage(
+        directory, name, f"./{name} {arguments or find_serve_subcommand(module, directories, name)}".strip(), name
     )
-    return [found[folder] for folder in ranked[:20]]
 
 
-def _is_told(main: _Main) -> bool:
-    """Whether its command says that it serves."""
-    return not {"serve", "server", "web"}.isdisjoint(commands.words(main.start)[1:])
+def _select_main_packages(files: RepoFiles, module: GoModule, mains: list[str]) -> list[_MainPackage]:
+    """Return the main packages to deploy: servers first, then workers; a tool only if there is nothing else."""
+    if len(mains) == 1:
+        return [_main_package(module, mains[0])]
+    found = {directory: _main_package(module, directory) for directory in mains}
+    is_server = {
+        directory: _has_serve_command(found[directory]) or bool(_cached_facts(files, module, directory).listeners)
+        for directory in mains
+    }
+    is_worker = {directory: _WORKER_NAME.search(found[directory].name) is not None for directory in mains}
+    services = [f for f in mains if not _TOOL_NAME.search(found[f].name) and (is_server[f] or is_worker[f])]
+    services = [f for f in services if not _AGENT_NAME.search(found[f].name)] or services
+    ranked = sorted(
+        services or mains[:1],
+        key=lambda f: (not is_server[f], is_worker[f], found[f].name not in _MAIN_NAMES, f.count("/"), f),
+    )
+    return [found[directory] for directory in ranked[:20]]
 
 
-def _started(module: GoModule, mains: list[str], start: str) -> _Main:
-    """The main package that a declared command means: by its folder (`go run ./cmd/api`) or its binary's name."""
-    words = commands.words(start)
+def _has_serve_command(main: _MainPackage) -> bool:
+    """Return whether the start command has a subcommand that starts a server."""
+    return not {"serve", "server", "web"}.isdisjoint(start_commands.split_command(main.start)[1:])
+
+
+def _declared_main_package(module: GoModule, mains: list[str], start: str) -> _MainPackage:
+    """Return the main package that a declared command runs, by its path (`go run ./cmd/api`) or binary name."""
+    words = start_commands.split_command(start)
     if words[:2] == ["go", "run"]:
         target = next((w for w in words[2:] if not w.startswith("-")), ".")
-        folder = normpath(join(module.root, dirname(target) if target.endswith(".go") else target))
-        main = _main(module, folder if folder in mains else mains[0])
+        directory = normpath(join_path(module.root, dirname(target) if target.endswith(".go") else target))
+        main = _main_package(module, directory if directory in mains else mains[0])
         rest = words[words.index(target) + 1 :] if target in words else []
-        return _Main(main.folder, main.name, " ".join([main.start, *rest]), main.binary)
-    program = words[0] if words else ""
-    folder = next((f for f in mains if _name(module, f) == basename(program)), mains[0])
-    inside = normpath(program).lstrip("/")
-    inside = inside.removeprefix("app/") if program.startswith("/app/") else inside
+        return _MainPackage(main.directory, main.name, " ".join([main.start, *rest]), main.binary)
+    executable = words[0] if words else ""
+    directory = next((f for f in mains if _binary_name(module, f) == basename(executable)), mains[0])
+    inside = normpath(executable).lstrip("/")
+    inside = inside.removeprefix("app/") if executable.startswith("/app/") else inside
     binary = (
         inside
-        if (program and not inside.startswith("..") and not program.startswith("/")) or program.startswith("/app/")
+        if (executable and not inside.startswith("..") and not executable.startswith("/"))
+        or executable.startswith("/app/")
         else ""
     )
-    return _Main(folder, _name(module, folder), start, binary or _name(module, folder))
+    return _MainPackage(directory, _binary_name(module, directory), start, binary or _binary_name(module, directory))
 
 
-def _profile(files: Files, module: GoModule, root: str, main: _Main, notes: Notes) -> Profile:
-    folders = module.reachable(main.folder)
-    seen = _seen(files, module, main.folder)
-    framework, usual = _framework(module, folders)
-    if said := configured(files, module.root, serves=bool(seen.listens)):
-        seen.listens.insert(0, said)
-    listen = opened(seen)
-    kind = _kind(module, main, folders, seen, framework)
-    port, protocol = _port(main, seen, listen, framework, usual) if kind in ("web", "api") else (None, "http")
-    given = _given(main, listen, port)
-    env = settings(seen.env, notes, given)
-    _explain(module, main, framework, listen, port, notes)
-    if port and (route := health_route(seen)):
-        notes.clue("health", route.path, route.file, route.line)
-    workspace = _workspace(files, module)
-    context = workspace or _context(module)
-    pages = embedded(files, module, folders)
-    build = _build(files, module, main, context, port, given, workspace is not None)
-    build = _with_pages(build, pages, context)
-    return Profile(
+def _service_profile(
+    files: RepoFiles, module: GoModule, root: str, main: _MainPackage, evidence: EvidenceCollector
+) -> ProjectProfile:
+    directories = module.reachable_packages(main.directory)
+    facts = _cached_facts(files, module, main.directory)
+    framework, default_port = _detect_framework(module, directories)
+    if config_listener := find_configured_listener(files, module.root, opens_port=bool(facts.listeners)):
+        facts.listeners.insert(0, config_listener)
+    listener = find_primary_listener(facts)
+    kind = _component_kind(module, main, directories, facts, framework)
+    port, protocol = (
+        _select_port(main, facts, listener, framework, default_port) if kind in ("web", "api") else (None, "http")
+    )
+    env_values = _port_env_values(main, listener, port)
+    env = collect_env_vars(facts.env, evidence, env_values)
+    _record_evidence(module, main, framework, listener, port, evidence)
+    if port and (route := find_health_route(facts)):
+        evidence.add("health", route.path, route.file, route.line)
+    workspace = _workspace_root(files, module)
+    context = workspace or _build_context(module)
+    frontend = find_embedded_frontend(files, module, directories)
+    build = _build_options(files, module, main, context, port, env_values, workspace is not None)
+    build = _with_frontend(build, frontend, context)
+    return ProjectProfile(
         root=root,
         language="go",
         framework=framework,
         kind=kind,
         start_command=main.start,
-        ports=ports(port, protocol),
+        ports=make_ports(port, protocol),
         env=env,
-        health=health_check(seen, port) if port else None,
-        resources=size("go", language="go"),
-        dependencies=module.needed(main.folder),
-        recipe=go_recipe(build),
-        compiles=Compiled(tuple(line for line in compiling(build, STAGE) if line is not None), PROGRAM),
+        health=build_health_check(facts, port) if port else None,
+        resources=estimate_resources("go", language="go"),
+        dependencies=module.required_modules(main.directory),
+        generated_dockerfile=generate_go_dockerfile(build),
+        compile_step=CompileStages(
+            tuple(line for line in go_build_stages(build, COMPILE_STAGE_NAME) if line is not None), GO_BINARY_PATH
+        ),
         context=context,
-        holds=frozenset({pages.home} if pages else ()),
-        port_env=listen.env if listen else None,
-        clues=tuple(notes.clues),
-        warnings=tuple(notes.warnings),
+        frontend_dirs=frozenset({frontend.source_dir} if frontend else ()),
+        port_env=listener.env_var if listener else None,
+        evidence=tuple(evidence.entries),
+        warnings=tuple(evidence.warnings),
     )
 
 
-def _with_pages(build: GoBuild, pages: Pages | None, context: str) -> GoBuild:
-    """With those that a front end makes for the program, whose sources it doesn't need when it runs."""
-    if pages is None:
+def _with_frontend(build: GoBuild, frontend: EmbeddedFrontend | None, context: str) -> GoBuild:
+    """Add the embedded front end to the build, and drop its sources from the runtime assets."""
+    if frontend is None:
         return build
-    above = join(context, "")
-    home = pages.home.removeprefix(above)
-    assets = tuple(name for name in build.assets if join(build.folder, name) != home)
-    made = (replace(pages.build, within=home), pages.target.removeprefix(above)) if pages.build else None
-    return replace(build, assets=assets, pages=made)
+    prefix = join_path(context, "")
+    source_dir = frontend.source_dir.removeprefix(prefix)
+    assets = tuple(name for name in build.assets if join_path(build.directory, name) != source_dir)
+    frontend_build = (
+        (replace(frontend.build, source_dir=source_dir), frontend.target.removeprefix(prefix))
+        if frontend.build
+        else None
+    )
+    return replace(build, assets=assets, frontend=frontend_build)
 
 
-def _framework(module: GoModule, folders: list[str]) -> tuple[str | None, int]:
-    imported = module.foreign(folders)
+def _detect_framework(module: GoModule, directories: list[str]) -> tuple[str | None, int]:
+    imported = module.import_paths(directories)
     found = (
         (name, port)
         for path, name, port in _FRAMEWORKS
@@ -252,130 +292,144 @@ def _framework(module: GoModule, folders: list[str]) -> tuple[str | None, int]:
     return next(found, (None, 8080))
 
 
-def _kind(module: GoModule, main: _Main, folders: list[str], seen: Seen, framework: str | None) -> ComponentKind:
-    told = _is_told(main)
-    serves = told or bool(seen.listens) or (framework is not None and framework != "grpc")
-    if serves and not (_WORKERS.search(main.name) and not seen.listens and not told):
-        return "web" if seen.pages else "api"
-    loops = any(shows(_LOOPS, text) for folder in folders for text in module.packages[folder].values())
-    return "worker" if loops or _WORKERS.search(main.name) else "job"
+def _component_kind(
+    module: GoModule, main: _MainPackage, directories: list[str], facts: CodeFacts, framework: str | None
+) -> ComponentKind:
+    has_serve_command = _has_serve_command(main)
+    serves = has_serve_command or bool(facts.listeners) or (framework is not None and framework != "grpc")
+    if serves and not (_WORKER_NAME.search(main.name) and not facts.listeners and not has_serve_command):
+        return "web" if facts.serves_html else "api"
+    loops = any(
+        has_match(_LONG_RUNNING, text) for directory in directories for text in module.packages[directory].values()
+    )
+    return "worker" if loops or _WORKER_NAME.search(main.name) else "job"
 
 
-def _port(
-    main: _Main, seen: Seen, listen: Listen | None, framework: str | None, usual: int
-) -> tuple[int | None, Protocol]:
-    if port := commands.port_in(main.start):
+def _select_port(
+    main: _MainPackage, facts: CodeFacts, listener: SocketListener | None, framework: str | None, default_port: int
+) -> tuple[int | None, PortProtocol]:
+    if port := start_commands.parse_port(main.start):
         return port, "http"
-    flagged = seen.numbers.get("flag", (None, None))[0]
-    if listen:
-        return listen.port or flagged or usual, listen.protocol
-    return flagged or usual, "grpc" if framework == "grpc" else "http"
+    flagged = facts.named_ports.get("flag", (None, None))[0]
+    if listener:
+        return listener.port or flagged or default_port, listener.protocol
+    return flagged or default_port, "grpc" if framework == "grpc" else "http"
 
 
-def _given(main: _Main, listen: Listen | None, port: int | None) -> dict[str, str]:
-    """The setting that holds the port, if the code has one; one that holds an address gets one."""
-    variable = commands.port_variable(main.start) or (listen.env if listen else None)
+def _port_env_values(main: _MainPackage, listener: SocketListener | None, port: int | None) -> dict[str, str]:
+    """Return the value of the port variable, if any; as `:PORT` when the variable holds an address."""
+    variable = start_commands.parse_port_variable(main.start) or (listener.env_var if listener else None)
     if not port or not variable:
         return {}
     return {variable: f":{port}" if re.search(r"ADDR|LISTEN|BIND", variable) else str(port)}
 
 
-def _explain(
-    module: GoModule, main: _Main, framework: str | None, listen: Listen | None, port: int | None, notes: Notes
+def _record_evidence(
+    module: GoModule,
+    main: _MainPackage,
+    framework: str | None,
+    listener: SocketListener | None,
+    port: int | None,
+    evidence: EvidenceCollector,
 ) -> None:
-    file, text = next((p, t) for p, t in module.packages[main.folder].items() if "func main()" in t)
-    line = line_of(text, "func main()")
-    notes.clue("language", "go", file if module.made else join(module.root, "go.mod"))
-    notes.clue("start_command", main.start, file, line, 0.9)
+    file, text = next((p, t) for p, t in module.packages[main.directory].items() if "func main()" in t)
+    line = find_line(text, "func main()")
+    evidence.add("language", "go", file if module.synthesized else join_path(module.root, "go.mod"))
+    evidence.add("start_command", main.start, file, line, 0.9)
     if framework:
-        notes.clue("framework", framework, file, line_of(text, "import"), 0.9)
-    if port and listen and listen.port == port:
-        notes.clue("ports", port, listen.file, listen.line)
+        evidence.add("framework", framework, file, find_line(text, "import"), 0.9)
+    if port and listener and listener.port == port:
+        evidence.add("ports", port, listener.file, listener.line)
     elif port:
-        notes.clue("ports", port, file, line, 0.6)
-    if port and listen and listen.host in LOOPBACK:
-        message = f"listens on {listen.host} only, so nothing outside the container reaches it"
-        notes.warn("loopback", message, listen.file, listen.line)
+        evidence.add("ports", port, file, line, 0.6)
+    if port and listener and listener.host in LOOPBACK_HOSTS:
+        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
 
 
-def _context(module: GoModule) -> str:
-    """The folder that also holds the modules that `replace` points to."""
-    folder = module.root
-    for _ in range(module.above):
-        folder = dirname(folder) or "."
-    return folder
+def _build_context(module: GoModule) -> str:
+    """Return the build context: the directory that also contains the targets of `replace` directives."""
+    directory = module.root
+    for _ in range(module.replace_depth):
+        directory = dirname(directory) or "."
+    return directory
 
 
-def _workspace(files: Files, module: GoModule) -> str | None:
-    """The folder above with a go.work that uses the module and others, which it may import."""
-    folder = module.root
-    while folder not in ("", "."):
-        folder = dirname(folder) or "."
-        used = _USED.findall((files.text(join(folder, "go.work")) or "")[:100_000])
-        if len(used) > 1 and module.root in [normpath(join(folder, path)) for path in used]:
-            return folder
+def _workspace_root(files: RepoFiles, module: GoModule) -> str | None:
+    """Return the parent directory whose `go.work` uses this module and others that it may import."""
+    directory = module.root
+    while directory not in ("", "."):
+        directory = dirname(directory) or "."
+        used = _WORKSPACE_USE.findall((files.text(join_path(directory, "go.work")) or "")[:100_000])
+        if len(used) > 1 and module.root in [normpath(join_path(directory, path)) for path in used]:
+            return directory
     return None
 
 
-def _build(
-    files: Files,
+def _build_options(
+    files: RepoFiles,
     module: GoModule,
-    main: _Main,
+    main: _MainPackage,
     context: str,
     port: int | None,
-    given: dict[str, str],
+    env_values: dict[str, str],
     in_workspace: bool,
 ) -> GoBuild:
-    inside = "." if module.root == context else module.root.removeprefix(join(context, ""))
-    package = "." if main.folder == module.root else "./" + main.folder.removeprefix(join(module.root, ""))
-    data = data_folders(module, module.reachable(main.folder))
-    assets = tuple(name for name in _ASSETS if _has_assets(files, join(module.root, name)))
-    assets += tuple(_read_beside(files, module, module.reachable(main.folder)))
+    inside = "." if module.root == context else module.root.removeprefix(join_path(context, ""))
+    package = "." if main.directory == module.root else "./" + main.directory.removeprefix(join_path(module.root, ""))
+    data = find_sqlite_directories(module, module.reachable_packages(main.directory))
+    assets = tuple(name for name in _ASSET_DIRS if _has_assets(files, join_path(module.root, name)))
+    assets += tuple(_referenced_config_files(files, module, module.reachable_packages(main.directory)))
     return GoBuild(
-        version=_version(module.version),
+        version=_image_tag(module.version),
         package=package,
         binary=main.binary,
         start=main.start,
-        folder=inside,
-        locked=in_workspace or files.exists(join(module.root, "go.sum")),
-        made=module.made,
-        vendored=files.exists(join(module.root, "vendor/modules.txt")),
+        directory=inside,
+        locked=in_workspace or files.exists(join_path(module.root, "go.sum")),
+        needs_mod_init=module.synthesized,
+        vendored=files.exists(join_path(module.root, "vendor/modules.txt")),
         cgo=any(
-            name.startswith(_WITH_C) for name in module.dependencies | module.foreign(module.reachable(main.folder))
+            name.startswith(_CGO_PACKAGES)
+            for name in module.dependencies | module.import_paths(module.reachable_packages(main.directory))
         ),
-        replaces=module.above > 0 or in_workspace,
+        replaces=module.replace_depth > 0 or in_workspace,
         assets=assets,
         port=port,
-        env=tuple(given.items()),
-        data=tuple(sorted({normpath(f"/app/{path}" if path[0] != "/" else path) for path in data} - _THERE)),
+        env=tuple(env_values.items()),
+        data_dirs=tuple(
+            sorted({normpath(f"/app/{path}" if path[0] != "/" else path) for path in data} - _EXISTING_DIRS)
+        ),
     )
 
 
-_THERE = {"/", "/app", "/tmp", "/dev/shm"}
+_EXISTING_DIRS = {"/", "/app", "/tmp", "/dev/shm"}
 
 
-def _has_assets(files: Files, folder: str) -> bool:
-    return any(not path.endswith(".go") for path in files.paths(folder, 4))
+def _has_assets(files: RepoFiles, directory: str) -> bool:
+    return any(not path.endswith(".go") for path in files.paths(directory, 4))
 
 
-_FORMATS = (".env", ".yaml", ".yml", ".toml", ".json", ".ini", ".conf")
+_CONFIG_SUFFIXES = (".env", ".yaml", ".yml", ".toml", ".json", ".ini", ".conf")
 
 
-def _read_beside(files: Files, module: GoModule, folders: list[str]) -> Iterator[str]:
-    """Configuration in the module's own folder that the code names: as a file, or for Viper without its ending."""
-    texts = [text for folder in folders for text in module.packages[folder].values()]
+def _referenced_config_files(files: RepoFiles, module: GoModule, directories: list[str]) -> Iterator[str]:
+    """Yield the config files in the module root that the code refers to, by file name or by Viper config name."""
+    texts = [text for directory in directories for text in module.packages[directory].values()]
     for name in map(basename, files.paths(module.root, 1)):
-        stem, dot, ending = name.rpartition(".")
-        said = re.compile(rf"\"(?:\./)?{re.escape(name)}\"|SetConfigName\(\"{re.escape(stem)}\"")
-        if stem and dot + ending in _FORMATS and any(said.search(text) for text in texts):
+        stem, dot, suffix = name.rpartition(".")
+        reference = re.compile(rf"\"(?:\./)?{re.escape(name)}\"|SetConfigName\(\"{re.escape(stem)}\"")
+        if stem and dot + suffix in _CONFIG_SUFFIXES and any(reference.search(text) for text in texts):
             yield name
 
 
-def _version(wish: str) -> str:
-    """The wished minor version, the oldest there is for older ones (a newer Go builds them), `1` for newer ones."""
-    if wish in VERSIONS:
-        return wish
-    minor = int(wish.split(".")[1]) if re.fullmatch(r"1\.\d{1,3}", wish) else None
+def _image_tag(requested: str) -> str:
+    """Return the tag of the `golang` image.
+
+    Versions that are too old get the oldest supported one, since Go is backward compatible; newer ones get `1`.
+    """
+    if requested in VERSIONS:
+        return requested
+    minor = int(requested.split(".")[1]) if re.fullmatch(r"1\.\d{1,3}", requested) else None
     if minor is None:
         return VERSIONS[-3]
     return VERSIONS[0] if minor < 21 else "1"

@@ -1,0 +1,1 @@
+"""Detection of Java and Kotlin services."""

@@ -1,0 +1,1 @@
+"""Detection of JavaScript and TypeScript services on Node.js."""

@@ -1,4 +1,4 @@
-"""JavaScript and TypeScript on Node: npm, pnpm, yarn, bun; page frameworks, servers, workers."""
+"""Detector for JavaScript and TypeScript projects (npm, pnpm, Yarn, Bun): front ends, servers and workers."""
 
 import re
 from collections.abc import Iterator
@@ -6,371 +6,464 @@ from dataclasses import replace
 from functools import partial
 from posixpath import normpath
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles import static
-from iarnet.analysis.dockerfiles.node import NodeBuild, node_recipe
-from iarnet.analysis.dockerfiles.static import Site
-from iarnet.analysis.ecosystems import commands, migration_commands
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles import static_site
+from iarnet.analysis.dockerfiles.node import NodeBuild, generate_node_dockerfile
+from iarnet.analysis.dockerfiles.static_site import NginxSite
+from iarnet.analysis.ecosystems import migration_commands, start_commands
 from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK,
-    Listen,
-    Protocol,
-    Seen,
-    health_check,
-    health_route,
-    opened,
-    ports,
-    resolve,
-    settings,
+    LOOPBACK_HOSTS,
+    CodeFacts,
+    PortProtocol,
+    SocketListener,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+    resolve_listener_ports,
 )
-from iarnet.analysis.ecosystems.history import asks_git
-from iarnet.analysis.ecosystems.manifests import join, line_of, text_at
-from iarnet.analysis.ecosystems.node.code import SUFFIXES, loaded, read_code
+from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.git_usage import build_uses_git
+from iarnet.analysis.ecosystems.manifests import find_line, get_string, join_path
+from iarnet.analysis.ecosystems.node.build_env import make_sveltekit_env_dynamic, placeholder_build_env
+from iarnet.analysis.ecosystems.node.entry_points import (
+    NodeProcess,
+    find_main_process,
+    format_script_command,
+    infer_project_without_manifest,
+    process_from_command,
+    process_from_monorepo_app,
+    resolve_script,
+)
 from iarnet.analysis.ecosystems.node.frameworks import (
-    DOCUMENTING,
+    DOCS_GENERATORS,
     FRAMEWORKS,
-    Framework,
-    declared_port,
-    delivery,
-    detect,
-    server_of,
+    NodeFramework,
+    detect_framework,
+    find_dev_port,
+    find_server_framework,
+    plan_serving,
 )
-from iarnet.analysis.ecosystems.node.libraries import libraries
-from iarnet.analysis.ecosystems.node.manifests import NodeProject, above, read_project
-from iarnet.analysis.ecosystems.node.prisma import note_database
-from iarnet.analysis.ecosystems.node.program import Program
-from iarnet.analysis.ecosystems.node.programs import (
-    built_program,
-    declared_program,
-    find_program,
-    resolved,
-    shown,
-    without_manifest,
+from iarnet.analysis.ecosystems.node.manifests import NodeProject, find_parent_dependencies, read_node_project
+from iarnet.analysis.ecosystems.node.monorepo_apps import (
+    MonorepoApp,
+    delegates_to_nx,
+    find_monorepo_app,
+    read_monorepo_project,
 )
-from iarnet.analysis.ecosystems.node.settings import stand_ins, unbaked
-from iarnet.analysis.ecosystems.node.workspaces import Application, application, by_nx, project_of
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.sizes import size
-from iarnet.models.component import IN_BROWSER, ComponentKind, HealthCheck
+from iarnet.analysis.ecosystems.node.prisma import scan_prisma_datasource
+from iarnet.analysis.ecosystems.node.source_scanner import SOURCE_SUFFIXES, find_imported_packages, scan_node_sources
+from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
+from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.models.component import BROWSER_ENV_PREFIXES, ComponentKind, HealthCheck
 
 _WORKER_SCRIPT = re.compile(r"(?:start:)?(?:worker|workers|queue|consumer|scheduler|cron)(?::start|:prod)?")
 _WORKER_FILE = re.compile(r"(?:^|/)(?:worker|consumer|scheduler|cron|queue)s?(?:\.[cm]?[jt]s)?$")
-_HEALTH_FILES = ("app/api/{}/route", "src/app/api/{}/route", "pages/api/{}", "src/pages/api/{}", "server/api/{}.get",
-                 "server/api/{}", "src/routes/api/{}/+server", "app/routes/api.{}")  # fmt: skip
-_HEALTH_ROOTS = ("app/{}/route", "src/app/{}/route", "server/routes/{}", "src/routes/{}/+server", "app/routes/{}")
+_API_ROUTE_FILES = (
+    "app/api/{}/route", "src/app/api/{}/route", "pages/api/{}", "src/pages/api/{}", "server/api/{}.get",
+    "server/api/{}", "src/routes/api/{}/+server", "app/routes/api.{}",
+)  # fmt: skip
+_ROOT_ROUTE_FILES = ("app/{}/route", "src/app/{}/route", "server/routes/{}", "src/routes/{}/+server", "app/routes/{}")
 
 
-class Node:
+class NodeDetector:
+    """Detects Node.js packages and the applications of Nx and NestJS monorepos."""
+
     name = "node"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        notes = Notes()
-        project = read_project(files, root, notes)
-        member = application(files, root) if project is None or not project.scripts or by_nx(project) else None
-        project = project_of(files, member, notes) if member else project or without_manifest(files, root, start)
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the package's main process, with its worker scripts as workers."""
+        evidence = EvidenceCollector()
+        project = read_node_project(files, root, evidence)
+        member = (
+            find_monorepo_app(files, root)
+            if project is None or not project.scripts or delegates_to_nx(project)
+            else None
+        )
+        project = (
+            read_monorepo_project(files, member, evidence)
+            if member
+            else project or infer_project_without_manifest(files, root, start)
+        )
         if project is None:
             return None
-        framework = _named(member, project) if member else detect(files, project)
+        framework = _monorepo_framework(member, project) if member else detect_framework(files, project)
         fastify = bool(framework and framework.name == "fastify")
-        seen = files.once(f"node {root} {fastify}", lambda: read_code(files, root, fastify=fastify)).copy()
-        if not (framework and framework.pages):
-            project.misplaced = loaded(files, root, project.development - project.dependencies)
+        facts = files.memoize(
+            f"node {root} {fastify}", lambda: scan_node_sources(files, root, fastify=fastify)
+        ).copy()
+        if not (framework and framework.serves_html):
+            project.runtime_dev_dependencies = find_imported_packages(
+                files, root, project.dev_dependencies - project.dependencies
+            )
         if project.context != root:
-            _read_libraries(files, project, seen)
-        note_database(files, project, seen)
+            _add_library_facts(files, project, facts)
+        scan_prisma_datasource(files, project, facts)
         if start:
-            program: Program | None = declared_program(project, start)
+            process: NodeProcess | None = process_from_command(project, start)
         elif member:
-            program = built_program(files, member)
+            process = process_from_monorepo_app(files, member)
         else:
-            program = find_program(files, project, framework, seen)
-        if program is None:
-            return _library(files, project, framework, seen, notes)
-        framework = server_of(project) if program.serves else framework
-        profile = _profile(files, project, framework, seen, program, notes)
-        workers = () if start else tuple(_workers(files, project, seen, program))
-        return Profile(**{**profile.__dict__, "workers": workers})
+            process = find_main_process(files, project, framework, facts)
+        if process is None:
+            return _library_profile(files, project, framework, facts, evidence)
+        profile = _service_profile(files, project, framework, facts, process, evidence)
+        workers = () if start else tuple(_worker_profiles(files, project, facts, process))
+        return replace(profile, workers=workers)
 
 
-def _named(member: Application, project: NodeProject) -> Framework | None:
-    """What the workspace's tool says that it is, else the server that it is written with."""
-    said = next((framework for framework in FRAMEWORKS if framework.name == member.framework), None)
-    return said or (None if member.pages else server_of(project))
+def _monorepo_framework(member: MonorepoApp, project: NodeProject) -> NodeFramework | None:
+    """Return the framework that the monorepo tool declares, else the server framework among the dependencies."""
+    declared = next((framework for framework in FRAMEWORKS if framework.name == member.framework), None)
+    return declared or (None if member.static_dir else find_server_framework(project))
 
 
-def _read_libraries(files: Files, project: NodeProject, seen: Seen) -> None:
-    """The settings that a program reads through its neighbours in the workspace, its port perhaps."""
-    for folder in libraries(files, project.context, project.root):
-        read = files.once(f"node {folder} False", partial(read_code, files, folder, fastify=False))
-        seen.env += read.env
-        seen.optional |= read.optional
-        seen.numbers = read.numbers | seen.numbers
-    resolve(seen)
+def _add_library_facts(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+    """Add the environment variables and named ports of the workspace libraries that the service imports."""
+    for directory in find_workspace_libraries(files, project.context, project.root):
+        library_facts = files.memoize(
+            f"node {directory} False", partial(scan_node_sources, files, directory, fastify=False)
+        )
+        facts.env += library_facts.env
+        facts.optional_env |= library_facts.optional_env
+        facts.named_ports = library_facts.named_ports | facts.named_ports
+    resolve_listener_ports(facts)
 
 
-def site(files: Files, root: str, into: str = "") -> NodeBuild | None:
-    """How the pages of a package are built, which another program delivers; by the script that names the folder
-    `into`, if there is one. None where it makes none, or needs its workspace."""
-    project = read_project(files, root, Notes())
-    framework = detect(files, project) if project else None
+def detect_frontend_build(files: RepoFiles, root: str, into: str = "") -> NodeBuild | None:
+    """Return the build of a front end that another service serves.
+
+    Returns None if the package produces no static assets or can only be built within its workspace.
+
+    Args:
+        files: The repository.
+        root: The front end's directory.
+        into: The expected output directory. A script that names it is preferred to the default build script.
+    """
+    project = read_node_project(files, root, EvidenceCollector())
+    framework = detect_framework(files, project) if project else None
     if project is None or framework is None or project.context != root:
         return None
-    script, output = next(_scripts_into(project, into), (None, None))
-    found = delivery(files, project, framework)
+    script, output = next(_scripts_writing_to(project, into), (None, None))
+    found = plan_serving(files, project, framework)
     output = output or found.output
     if output is None:
         return None
-    program = Program("", "", project.path, delivery=replace(found, output=output))
-    build = _build(files, project, framework, Seen(), program, None, {})
+    process = NodeProcess("", "", project.manifest_path, serving=replace(found, output=output))
+    build = _build_options(files, project, framework, CodeFacts(), process, None, {})
     return replace(build, script=script or build.script, prune=False)
 
 
-def _scripts_into(project: NodeProject, into: str) -> Iterator[tuple[str, str]]:
+def _scripts_writing_to(project: NodeProject, into: str) -> Iterator[tuple[str, str]]:
     for name, text in project.scripts.items():
         found = re.search(r"--out-?[dD]ir[= ][\"']?([\w./-]{1,200})", text)
-        if found and normpath(join(project.root, found[1])) == into:
+        if found and normpath(join_path(project.root, found[1])) == into:
             yield name, found[1]
 
 
-def _library(files: Files, project: NodeProject, framework: Framework | None, seen: Seen, notes: Notes) -> Profile:
-    return Profile(
+def _library_profile(
+    files: RepoFiles,
+    project: NodeProject,
+    framework: NodeFramework | None,
+    facts: CodeFacts,
+    evidence: EvidenceCollector,
+) -> ProjectProfile:
+    return ProjectProfile(
         root=project.root,
         language=_language(files, project),
         framework=framework.name if framework else None,
         kind="job",
-        env=settings(seen.env, notes),
-        dependencies=frozenset(project.reached),
+        env=collect_env_vars(facts.env, evidence),
+        dependencies=frozenset(project.runtime_dependencies),
         context=project.context,
-        clues=tuple(notes.clues),
-        warnings=tuple(notes.warnings),
+        evidence=tuple(evidence.entries),
+        warnings=tuple(evidence.warnings),
         runnable=False,
     )
 
 
-def _language(files: Files, project: NodeProject) -> str:
-    typed = "typescript" in project.everything or files.exists(join(project.root, "tsconfig.json"))
+def _language(files: RepoFiles, project: NodeProject) -> str:
+    typed = "typescript" in project.all_dependencies or files.exists(join_path(project.root, "tsconfig.json"))
     return "typescript" if typed else "javascript"
 
 
-def _profile(
-    files: Files, project: NodeProject, framework: Framework | None, seen: Seen, program: Program, notes: Notes
-) -> Profile:
-    served = program.delivery.output is not None
-    listen = opened(seen)
-    own = declared_port(files, project) if framework and framework.pages else None
-    port, protocol = (own or static.PORT, "http") if served else _port(framework, program, seen, own)
-    kind: ComponentKind = "static" if served else _kind(framework, seen, program, port)
+def _service_profile(
+    files: RepoFiles,
+    project: NodeProject,
+    framework: NodeFramework | None,
+    facts: CodeFacts,
+    process: NodeProcess,
+    evidence: EvidenceCollector,
+) -> ProjectProfile:
+    is_static = process.serving.output is not None
+    listener = find_primary_listener(facts)
+    dev_port = find_dev_port(files, project) if framework and framework.serves_html else None
+    port, protocol = (
+        (dev_port or static_site.NGINX_PORT, "http")
+        if is_static
+        else _select_port(framework, process, facts, dev_port)
+    )
+    kind: ComponentKind = "static" if is_static else _component_kind(framework, facts, process, port)
     if kind in ("worker", "job"):
         port = None
-    given = {} if served else _given(framework, program, listen, port)
-    env = settings(seen.env, notes, given)
-    _explain(files, project, framework, program, listen, port, notes)
-    return Profile(
+    env_values = {} if is_static else _port_env_values(framework, process, listener, port)
+    env = collect_env_vars(facts.env, evidence, env_values)
+    _record_evidence(files, project, framework, process, listener, port, evidence)
+    return ProjectProfile(
         root=project.root,
         language=_language(files, project),
         framework=framework.name if framework else None,
         kind=kind,
-        start_command=program.shown or None,
-        ports=ports(port, protocol),
+        start_command=process.display_command or None,
+        ports=make_ports(port, protocol),
         env=env,
-        health=_health(files, project, seen, port, notes, served=served),
-        resources=size("static" if served else framework.name if framework else "node", language="node"),
-        dependencies=frozenset(project.reached),
-        recipe=node_recipe(_build(files, project, framework, seen, program, port, given)),
+        health=_health_check(files, project, facts, port, evidence, is_static=is_static),
+        resources=estimate_resources(
+            "static" if is_static else framework.name if framework else "node", language="node"
+        ),
+        dependencies=frozenset(project.runtime_dependencies),
+        generated_dockerfile=generate_node_dockerfile(
+            _build_options(files, project, framework, facts, process, port, env_values)
+        ),
         context=project.context,
-        optional=frozenset(seen.optional),
-        port_env=listen.env if listen and not served else None,
-        tables=migration_commands.of_node(files, project) if port and program.delivery.output is None else "",
-        clues=tuple(notes.clues),
-        warnings=tuple(notes.warnings),
+        optional_env=frozenset(facts.optional_env),
+        port_env=listener.env_var if listener and not is_static else None,
+        migration_command=migration_commands.node_migration_command(files, project)
+        if port and process.serving.output is None
+        else "",
+        evidence=tuple(evidence.entries),
+        warnings=tuple(evidence.warnings),
     )
 
 
-def _port(framework: Framework | None, program: Program, seen: Seen, own: int | None) -> tuple[int | None, Protocol]:
-    """`own`: what the project says elsewhere, which a server that obeys a setting is told."""
-    if port := commands.port_in(program.run) or program.delivery.port:
+def _select_port(
+    framework: NodeFramework | None, process: NodeProcess, facts: CodeFacts, dev_port: int | None
+) -> tuple[int | None, PortProtocol]:
+    """Select the port. `dev_port` is from the project's development setup; it applies if a variable can set it."""
+    if port := start_commands.parse_port(process.command) or process.serving.port:
         return port, "http"
-    listen = opened(seen)
-    if listen and not (framework and framework.pages and framework.name != "vite" and not program.script):
-        return listen.port or (framework.port if framework else 3000), listen.protocol
-    if seen.consumes:
+    listener = find_primary_listener(facts)
+    if listener and not (framework and framework.serves_html and framework.name != "vite" and not process.script):
+        return listener.port or (framework.port if framework else 3000), listener.protocol
+    if facts.is_consumer:
         return None, "http"
-    return ((own if framework.honours else None) or framework.port if framework else None), "http"
+    return ((dev_port if framework.server_env else None) or framework.port if framework else None), "http"
 
 
-def _kind(framework: Framework | None, seen: Seen, program: Program, port: int | None) -> ComponentKind:
-    if said := commands.kind_of(program.run) or _kind_of_script(program):
-        return said
-    if framework and framework.pages:
+def _component_kind(
+    framework: NodeFramework | None, facts: CodeFacts, process: NodeProcess, port: int | None
+) -> ComponentKind:
+    if kind := start_commands.infer_component_kind(process.command) or _script_kind(process):
+        return kind
+    if framework and framework.serves_html:
         return "web"
-    if port is None or (framework is None and not seen.listens):
+    if port is None or (framework is None and not facts.listeners):
         return "worker"
-    return "web" if seen.pages else "api"
+    return "web" if facts.serves_html else "api"
 
 
-def _kind_of_script(program: Program) -> ComponentKind | None:
-    """A script called `worker`, a file called `worker.js`."""
-    words = commands.words(program.run)
-    named = any(_WORKER_FILE.search(word) for word in words[1:])
-    return "worker" if named or (program.script and _WORKER_SCRIPT.fullmatch(program.script)) else None
+def _script_kind(process: NodeProcess) -> ComponentKind | None:
+    """Return `worker` for a script or file with a name such as `worker`."""
+    words = start_commands.split_command(process.command)
+    is_worker_file = any(_WORKER_FILE.search(word) for word in words[1:])
+    return "worker" if is_worker_file or (process.script and _WORKER_SCRIPT.fullmatch(process.script)) else None
 
 
-def _given(framework: Framework | None, program: Program, listen: Listen | None, port: int | None) -> dict[str, str]:
-    """Values that make the program listen on this port and on every address."""
+def _port_env_values(
+    framework: NodeFramework | None, process: NodeProcess, listener: SocketListener | None, port: int | None
+) -> dict[str, str]:
+    """Return the environment variables that make the service listen on `port` on all interfaces."""
     if port is None:
         return {}
-    given = {name: value.format(port=port) for name, value in (framework.honours if framework else ())}
-    variable = commands.port_variable(program.run) or (listen.env if listen and not given else None)
-    return given | ({variable: str(port)} if variable else {})
+    env_values = {name: value.format(port=port) for name, value in (framework.server_env if framework else ())}
+    variable = start_commands.parse_port_variable(process.command) or (
+        listener.env_var if listener and not env_values else None
+    )
+    return env_values | ({variable: str(port)} if variable else {})
 
 
-def _explain(
-    files: Files,
+def _record_evidence(
+    files: RepoFiles,
     project: NodeProject,
-    framework: Framework | None,
-    program: Program,
-    listen: Listen | None,
+    framework: NodeFramework | None,
+    process: NodeProcess,
+    listener: SocketListener | None,
     port: int | None,
-    notes: Notes,
+    evidence: EvidenceCollector,
 ) -> None:
-    text = files.text(project.path)
-    notes.clue("language", _language(files, project), project.path if text else program.file)
-    if program.shown:
-        notes.clue("start_command", program.shown, program.file, program.line, 0.9 if program.script else 0.7)
+    text = files.text(project.manifest_path)
+    evidence.add("language", _language(files, project), project.manifest_path if text else process.file)
+    if process.display_command:
+        evidence.add(
+            "start_command", process.display_command, process.file, process.line, 0.9 if process.script else 0.7
+        )
     if framework:
-        marker = next((name for name in framework.markers if name in project.everything), framework.name)
-        notes.clue("framework", framework.name, project.path, line_of(text, f'"{marker}"'))
-    if listen and port and listen.port == port:
-        notes.clue("ports", port, listen.file, listen.line)
+        marker = next((name for name in framework.markers if name in project.all_dependencies), framework.name)
+        evidence.add("framework", framework.name, project.manifest_path, find_line(text, f'"{marker}"'))
+    if listener and port and listener.port == port:
+        evidence.add("ports", port, listener.file, listener.line)
     elif port:
-        notes.clue("ports", port, program.file, program.line, 0.6)
-    if program.delivery.warning:
-        notes.warn("adapter", program.delivery.warning, project.path)
-    if port and listen and listen.host in LOOPBACK and program.delivery.output is None:
-        message = f"listens on {listen.host} only, so nothing outside the container reaches it; 0.0.0.0 would do"
-        notes.warn("loopback", message, listen.file, listen.line)
+        evidence.add("ports", port, process.file, process.line, 0.6)
+    if process.serving.warning:
+        evidence.warn("adapter", process.serving.warning, project.manifest_path)
+    if port and listener and listener.host in LOOPBACK_HOSTS and process.serving.output is None:
+        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
 
 
-def _health(
-    files: Files, project: NodeProject, seen: Seen, port: int | None, notes: Notes, *, served: bool
+def _health_check(
+    files: RepoFiles,
+    project: NodeProject,
+    facts: CodeFacts,
+    port: int | None,
+    evidence: EvidenceCollector,
+    *,
+    is_static: bool,
 ) -> HealthCheck | None:
-    if served:
+    if is_static:
         return HealthCheck(type="http", path="/", port=port)
     if port is None:
         return None
-    _note_health_files(files, project, seen)
-    if route := health_route(seen):
-        notes.clue("health", route.path, route.file, route.line)
-    return health_check(seen, port)
+    _add_file_routes(files, project, facts)
+    if route := find_health_route(facts):
+        evidence.add("health", route.path, route.file, route.line)
+    return build_health_check(facts, port)
 
 
-def _note_health_files(files: Files, project: NodeProject, seen: Seen) -> None:
-    """Frameworks whose files are routes."""
+def _add_file_routes(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+    """Record the health routes of frameworks with file-based routing."""
     for name in ("health", "healthz"):
-        for pattern, prefix in [(p, "/api") for p in _HEALTH_FILES] + [(p, "") for p in _HEALTH_ROOTS]:
+        for pattern, prefix in [(p, "/api") for p in _API_ROUTE_FILES] + [(p, "") for p in _ROOT_ROUTE_FILES]:
             for suffix in ("ts", "js", "tsx"):
-                path = join(project.root, f"{pattern.format(name)}.{suffix}")
+                path = join_path(project.root, f"{pattern.format(name)}.{suffix}")
                 if files.exists(path):
-                    seen.route(f"{prefix}/{name}", path, 1)
+                    facts.record_route(f"{prefix}/{name}", path, 1)
 
 
-def _build(
-    files: Files,
+def _build_options(
+    files: RepoFiles,
     project: NodeProject,
-    framework: Framework | None,
-    seen: Seen,
-    program: Program,
+    framework: NodeFramework | None,
+    facts: CodeFacts,
+    process: NodeProcess,
     port: int | None,
-    given: dict[str, str],
+    env_values: dict[str, str],
 ) -> NodeBuild:
-    first = next(iter(commands.words(program.run)), "")
-    baked = sorted({read.name for read in seen.env if read.name.startswith(IN_BROWSER)})
-    folder = "." if project.home == project.context else project.root.removeprefix(join(project.context, ""))
+    executable = next(iter(start_commands.split_command(process.command)), "")
+    build_args = sorted({read.name for read in facts.env if read.name.startswith(BROWSER_ENV_PREFIXES)})
+    directory = (
+        "." if project.working_dir == project.context else project.root.removeprefix(join_path(project.context, ""))
+    )
     has_manifest = bool(project.manifests)
-    script = None if project.build else _build_script(project, framework)
-    made = program.delivery.output or program.delivery.start or program.run.startswith("node dist/")
-    step = migration_commands.of_node(files, project) if port and program.delivery.output is None else ""
-    start = migration_commands.before(program.run, step, migration_commands.released(files, project.home))
-    loads = framework is not None and framework.pages and program.delivery.output is None
+    script = None if project.monorepo_build else _build_script(project, framework)
+    needs_build = process.serving.output or process.serving.start or process.command.startswith("node dist/")
+    step = (
+        migration_commands.node_migration_command(files, project) if port and process.serving.output is None else ""
+    )
+    start = migration_commands.prepend_migration(
+        process.command, step, migration_commands.read_procfile_text(files, project.working_dir)
+    )
+    build_runs_app = framework is not None and framework.serves_html and process.serving.output is None
     return NodeBuild(
         version=project.version,
         start=start,
         manager=project.manager,
-        release=project.release,
+        manager_version=project.manager_version,
         locked=project.lock is not None,
         manifests=project.manifests,
-        early=project.early,
-        compiles=not _COMPILED.isdisjoint(project.everything),
-        folder=folder,
-        name=text_at(project.package, "name") or "",
+        copy_source_first=project.has_install_scripts,
+        may_need_compiler=not _NATIVE_ADDONS.isdisjoint(project.all_dependencies),
+        directory=directory,
+        name=get_string(project.package, "name") or "",
         script=script,
-        command=project.build or (framework.build if framework and made and not script else ""),
+        command=project.monorepo_build or (framework.build if framework and needs_build and not script else ""),
         turbo=project.turbo,
-        strict=project.strict,
-        before=(*program.delivery.before, *migration_commands.put_off(project, script), *unbaked(project, seen)),
-        skips=project.skips,
-        output=program.delivery.output,
-        site=replace(program.delivery.site or Site(), port=port or static.PORT),
-        settings=(*program.delivery.settings, *(stand_ins(files, project, seen) if loads else ())),
-        prune=program.delivery.output is None and has_manifest and not _needs_development(project, first, start),
-        manager_at_run=_needs_manager(files, project, program),
-        system=("openssl",) if "@prisma/client" in project.everything or "prisma" in project.everything else (),
-        adds=program.adds,
-        above=_lent(files, project),
-        git=project.from_git,
-        dated=bool(script or made) and asks_git(files, project.root),
-        arguments=tuple(baked),
+        turbo_strict_env=project.turbo_strict_env,
+        prebuild_commands=(
+            *process.serving.prebuild_commands,
+            *migration_commands.strip_build_migrations(project, script),
+            *make_sveltekit_env_dynamic(project, facts),
+        ),
+        install_env=project.skip_download_env,
+        output=process.serving.output,
+        site=replace(process.serving.site or NginxSite(), port=port or static_site.NGINX_PORT),
+        build_env=(
+            *process.serving.build_env,
+            *(placeholder_build_env(files, project, facts) if build_runs_app else ()),
+        ),
+        prune=process.serving.output is None
+        and has_manifest
+        and not _needs_dev_dependencies(project, executable, start),
+        manager_at_run=_needs_package_manager(files, project, process),
+        system_packages=("openssl",)
+        if "@prisma/client" in project.all_dependencies or "prisma" in project.all_dependencies
+        else (),
+        global_packages=process.extra_packages,
+        parent_packages=_parent_packages(files, project),
+        needs_git=project.has_git_dependencies,
+        needs_git_history=bool(script or needs_build) and build_uses_git(files, project.root),
+        build_args=tuple(build_args),
         port=port,
-        env=tuple(given.items()),
+        env=tuple(env_values.items()),
     )
 
 
-def _lent(files: Files, project: NodeProject) -> tuple[str, ...]:
-    wishes = above(files, project)
-    return tuple(f"{name}@{wishes[name]}" for name in sorted(loaded(files, project.root, set(wishes))))
+def _parent_packages(files: RepoFiles, project: NodeProject) -> tuple[str, ...]:
+    """Return `name@range` for each imported package that only a parent directory's manifest declares."""
+    ranges = find_parent_dependencies(files, project)
+    return tuple(
+        f"{name}@{ranges[name]}" for name in sorted(find_imported_packages(files, project.root, set(ranges)))
+    )
 
 
-_COMPILED = frozenset(
+_NATIVE_ADDONS = frozenset(
     {"argon2", "bcrypt", "better-sqlite3", "bufferutil", "node-sass", "sqlite3", "utf-8-validate", "zeromq"}
 )
 
 
-def _build_script(project: NodeProject, framework: Framework | None) -> str | None:
-    """The one that is called so. Who sets up documentation gets one called `docs:build`."""
-    named = next((n for n in ("build", "build:prod", "build:production", "build-prod") if n in project.scripts), None)
-    if framework is None or framework.name not in DOCUMENTING:
-        return named
-    own = [name for name, text in project.scripts.items() if f"{framework.name} build" in text]
-    return named if named in own else next((name for name in own if "build" in name), named)
+def _build_script(project: NodeProject, framework: NodeFramework | None) -> str | None:
+    """Return the name of the build script; documentation generators set up their own, such as `docs:build`."""
+    default = next(
+        (n for n in ("build", "build:prod", "build:production", "build-prod") if n in project.scripts), None
+    )
+    if framework is None or framework.name not in DOCS_GENERATORS:
+        return default
+    docs_scripts = [name for name, text in project.scripts.items() if f"{framework.name} build" in text]
+    return default if default in docs_scripts else next((name for name in docs_scripts if "build" in name), default)
 
 
-def _needs_manager(files: Files, project: NodeProject, program: Program) -> bool:
-    """The start command or the code calls one that Node doesn't bring with it."""
-    if re.search(r"\b(?:pnpm|yarn|bun)\b", program.run):
+def _needs_package_manager(files: RepoFiles, project: NodeProject, process: NodeProcess) -> bool:
+    """Return whether the start command or the code calls a package manager that Node.js doesn't include."""
+    if re.search(r"\b(?:pnpm|yarn|bun)\b", process.command):
         return True
-    called = rf"\b(?:exec|spawn)\w{{0,12}}\(\s{{0,9}}[\"'`]{project.manager}\b"
-    return project.manager != "npm" and any(files.grep(called, project.root, SUFFIXES))
+    call_pattern = rf"\b(?:exec|spawn)\w{{0,12}}\(\s{{0,9}}[\"'`]{project.manager}\b"
+    return project.manager != "npm" and any(files.grep(call_pattern, project.root, SOURCE_SUFFIXES))
 
 
-def _needs_development(project: NodeProject, program: str, start: str) -> bool:
-    """The program that is started comes from a development dependency, or what is run before it, or what it loads."""
-    package = {"nest": "@nestjs/cli", "remix-serve": "@remix-run/serve"}.get(program, program)
+def _needs_dev_dependencies(project: NodeProject, executable: str, start: str) -> bool:
+    """Return whether the start command, its migration step or the code needs a development dependency."""
+    package = {"nest": "@nestjs/cli", "remix-serve": "@remix-run/serve"}.get(executable, executable)
     loaders = {"ts-node", "tsx", "tsconfig-paths", "@babel/register", "babel-register", "esm", "dotenv", "dotenv-cli"}
-    hidden = bool(project.development & loaders) and program == "node"
-    # Its client is made by its command when it is installed, and its tables before the program starts.
-    made = "prisma" in project.development
+    uses_loader = bool(project.dev_dependencies & loaders) and executable == "node"
+    # The Prisma CLI generates the client on install and runs the migrations at startup.
+    uses_prisma = "prisma" in project.dev_dependencies
     tool = next(iter(start.split()), "")
-    started = {package, "sequelize-cli" if tool == "sequelize" else tool} & project.development
-    return bool(started or project.misplaced) or hidden or made
+    started = {package, "sequelize-cli" if tool == "sequelize" else tool} & project.dev_dependencies
+    return bool(started or project.runtime_dev_dependencies) or uses_loader or uses_prisma
 
 
-def _workers(files: Files, project: NodeProject, seen: Seen, main: Program) -> list[Profile]:
-    """Scripts beside `start` that run a worker."""
+def _worker_profiles(
+    files: RepoFiles, project: NodeProject, facts: CodeFacts, main: NodeProcess
+) -> list[ProjectProfile]:
+    """Return a profile for each script other than the main one that runs a worker."""
     found = [name for name in project.scripts if _WORKER_SCRIPT.fullmatch(name) and name != main.script]
     profiles = []
     for name in found[:4]:
-        line = line_of(files.text(project.path), f'"{name}"')
-        program = Program(shown(project, name), resolved(project, name), project.path, line, name)
+        line = find_line(files.text(project.manifest_path), f'"{name}"')
+        process = NodeProcess(
+            format_script_command(project, name), resolve_script(project, name), project.manifest_path, line, name
+        )
         framework = None
-        profiles.append(_profile(files, project, framework, seen, program, Notes()))
+        profiles.append(_service_profile(files, project, framework, facts, process, EvidenceCollector()))
     return profiles

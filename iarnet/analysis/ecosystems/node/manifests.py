@@ -1,4 +1,4 @@
-"""What `package.json` and the files around it declare."""
+"""Reading of `package.json`, lock files and workspace configuration."""
 
 import re
 from collections.abc import Iterator
@@ -7,17 +7,25 @@ from fnmatch import fnmatchcase
 from posixpath import dirname
 from typing import Any
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_json, strings, table, text_at
-from iarnet.analysis.ecosystems.notes import Notes
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import (
+    find_line,
+    get_mapping,
+    get_string,
+    get_string_list,
+    join_path,
+    list_file_names,
+    read_json,
+)
 
 VERSIONS = (18, 20, 22, 24)
 DEFAULT_VERSION = 22
 MAX_MEMBERS = 80
 MANIFESTS = ("package.json", "package.json5")
-"""pnpm reads the second one, too (https://pnpm.io/package_json)."""
+"""pnpm also reads `package.json5` (https://pnpm.io/package_json)."""
 
-_LOCKS = (
+_LOCK_FILES = (
     ("pnpm", "pnpm-lock.yaml"),
     ("bun", "bun.lock"),
     ("bun", "bun.lockb"),
@@ -25,223 +33,283 @@ _LOCKS = (
     ("npm", "package-lock.json"),
     ("npm", "npm-shrinkwrap.json"),
 )
-_PNPM_OF_LOCK = {"5": "7", "6": "8", "9": "9"}
-_LIFECYCLE = ("preinstall", "install", "postinstall", "prepare")
+_PNPM_BY_LOCKFILE_VERSION = {"5": "7", "6": "8", "9": "9"}
+_INSTALL_SCRIPTS = ("preinstall", "install", "postinstall", "prepare")
 
 
 @dataclass
 class NodeProject:
-    """`context` is the folder with the lock file: `root` itself, or the workspace that it belongs to. `release` is
-    the package manager's version where it matters. `early`: installing runs scripts of the repository. `misplaced`:
-    dependencies for development that the program loads. `build`: the command that the workspace builds it by, whose
-    manifest is also its own. `strict`: Turborepo hides from builds what its configuration does not list."""
+    """A Node.js package and its place in a workspace.
+
+    Attributes:
+        context: The directory with the lock file: `root`, or the root of its workspace.
+        package: The parsed manifest.
+        manager_version: The package manager's version, if it matters.
+        manifests: The files that installing needs, relative to `context`.
+        has_install_scripts: Installing runs lifecycle scripts of the repository.
+        turbo_strict_env: Turborepo hides environment variables that its configuration doesn't list from builds.
+        skip_download_env: `NAME=value` entries that prevent downloads of test browsers.
+        inherited: Dependencies of the workspace members that this package depends on.
+        runtime_dev_dependencies: Development dependencies that the code imports at run time.
+        monorepo_build: The build command of a monorepo application, which shares the workspace's manifest.
+    """
 
     root: str
     context: str
     package: dict[str, Any]
     manager: str = "npm"
-    release: str = ""
+    manager_version: str = ""
     lock: str | None = None
     version: int = DEFAULT_VERSION
     dependencies: set[str] = field(default_factory=set)
-    development: set[str] = field(default_factory=set)
+    dev_dependencies: set[str] = field(default_factory=set)
     scripts: dict[str, str] = field(default_factory=dict)
     manifests: tuple[str, ...] = ()
-    early: bool = False
+    has_install_scripts: bool = False
     turbo: bool = False
-    strict: bool = False
-    skips: tuple[str, ...] = ()
+    turbo_strict_env: bool = False
+    skip_download_env: tuple[str, ...] = ()
     manifest: str = "package.json"
     inherited: set[str] = field(default_factory=set)
-    misplaced: frozenset[str] = frozenset()
-    build: str = ""
+    runtime_dev_dependencies: frozenset[str] = frozenset()
+    monorepo_build: str = ""
 
     @property
-    def path(self) -> str:
-        return join(self.home, self.manifest)
+    def manifest_path(self) -> str:
+        """The path of the manifest."""
+        return join_path(self.working_dir, self.manifest)
 
     @property
-    def home(self) -> str:
-        """Where it is built and started."""
-        return self.context if self.build else self.root
+    def working_dir(self) -> str:
+        """The directory in which the project is built and started."""
+        return self.context if self.monorepo_build else self.root
 
     @property
-    def reached(self) -> set[str]:
-        """With the dependencies of the members of the workspace that the program is made of."""
-        return self.dependencies | self.inherited | self.misplaced
+    def runtime_dependencies(self) -> set[str]:
+        """All packages used at run time, including those of the workspace members that it depends on."""
+        return self.dependencies | self.inherited | self.runtime_dev_dependencies
 
     @property
-    def from_git(self) -> bool:
-        """Whether a package comes from a repository instead of a registry."""
-        asked = (table(self.package, "dependencies") | table(self.package, "devDependencies")).values()
-        return any(isinstance(wish, str) and _REPOSITORY.match(wish) for wish in asked)
+    def has_git_dependencies(self) -> bool:
+        """Whether any dependency is installed from a Git repository instead of a registry."""
+        specifiers = (
+            get_mapping(self.package, "dependencies") | get_mapping(self.package, "devDependencies")
+        ).values()
+        return any(
+            isinstance(version_range, str) and _GIT_SPECIFIER.match(version_range) for version_range in specifiers
+        )
 
     @property
-    def everything(self) -> set[str]:
-        return self.dependencies | self.development
+    def all_dependencies(self) -> set[str]:
+        """The declared production and development dependencies."""
+        return self.dependencies | self.dev_dependencies
 
 
-_REPOSITORY = re.compile(
+_GIT_SPECIFIER = re.compile(
     r"git(?:\+|:|@|hub:|lab:)|bitbucket:|[\w-]{1,100}/[\w.-]{1,100}(?:#|$)|https://[^ ]{1,300}\.git(?:#|$)"
 )
-_TURBO = ("turbo.json", "turbo.jsonc")
-_SKIPPED = {
+_TURBO_CONFIGS = ("turbo.json", "turbo.jsonc")
+_SKIP_DOWNLOAD_ENV = {
     "cypress": "CYPRESS_INSTALL_BINARY=0",
     "playwright": "PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD=1",
     "puppeteer": "PUPPETEER_SKIP_DOWNLOAD=1",
 }
-"""Browsers that the installation would download for tests alone, and the setting that spares each."""
+"""Packages that download a browser on install, with the variable that prevents it."""
 
 
-def read_project(files: Files, root: str, notes: Notes) -> NodeProject | None:
-    """None without a `package.json` in `root`; an unreadable one counts as empty."""
-    name = next((name for name in MANIFESTS if files.exists(join(root, name))), None)
+def read_node_project(files: RepoFiles, root: str, evidence: EvidenceCollector) -> NodeProject | None:
+    """Read the package in `root`, or return None without a manifest.
+
+    Raises:
+        InvalidComponent: Its manifest or that of its workspace is invalid.
+    """
+    name = next((name for name in MANIFESTS if files.exists(join_path(root, name))), None)
     if name is None:
         return None
-    package = read_json(files, join(root, name), own=True)
-    context = _workspace(files, root) or root
+    package = read_json(files, join_path(root, name), strict=True)
+    context = _workspace_root(files, root) or root
     project = NodeProject(root, context, package, manifest=name)
-    project.dependencies = {str(name) for name in table(package, "dependencies")}
-    project.development = {str(name) for name in table(package, "devDependencies")}
-    project.scripts = {name: text for name, text in table(package, "scripts").items() if isinstance(text, str)}
-    top = package if context == root else read_json(files, join(context, "package.json"), own=True)
-    _choose_manager(files, project, top)
-    project.version = _version(files, project, top, notes)
-    project.manifests = _manifests(files, project)
-    project.early = any(hook in table(owner, "scripts") for owner in (package, top) for hook in _LIFECYCLE)
-    shared = table(top, "devDependencies") | table(top, "dependencies")
-    configured = next((text for name in _TURBO if (text := files.text(join(context, name))) is not None), None)
-    project.turbo = "turbo" in shared and configured is not None
-    project.strict = '"tasks"' in (configured or "")
-    tested = (project.development | set(table(top, "devDependencies"))) - project.dependencies
-    tested |= {"cypress"} & (project.dependencies | set(shared))  # of no use to a program
-    project.skips = tuple(_SKIPPED[name] for name in sorted(_SKIPPED.keys() & tested))
-    project.inherited = _inherited(files, project)
-    note_dependencies(files, project, notes)
+    project.dependencies = {str(name) for name in get_mapping(package, "dependencies")}
+    project.dev_dependencies = {str(name) for name in get_mapping(package, "devDependencies")}
+    project.scripts = {name: text for name, text in get_mapping(package, "scripts").items() if isinstance(text, str)}
+    root_package = package if context == root else read_json(files, join_path(context, "package.json"), strict=True)
+    _set_package_manager(files, project, root_package)
+    project.version = _node_version(files, project, root_package, evidence)
+    project.manifests = _install_files(files, project)
+    project.has_install_scripts = any(
+        hook in get_mapping(owner, "scripts") for owner in (package, root_package) for hook in _INSTALL_SCRIPTS
+    )
+    shared = get_mapping(root_package, "devDependencies") | get_mapping(root_package, "dependencies")
+    turbo_config = next(
+        (text for name in _TURBO_CONFIGS if (text := files.text(join_path(context, name))) is not None), None
+    )
+    project.turbo = "turbo" in shared and turbo_config is not None
+    project.turbo_strict_env = '"tasks"' in (turbo_config or "")
+    test_only = (project.dev_dependencies | set(get_mapping(root_package, "devDependencies"))) - project.dependencies
+    test_only |= {"cypress"} & (project.dependencies | set(shared))  # never needed at run time
+    project.skip_download_env = tuple(
+        _SKIP_DOWNLOAD_ENV[name] for name in sorted(_SKIP_DOWNLOAD_ENV.keys() & test_only)
+    )
+    project.inherited = _inherited_dependencies(files, project)
+    record_dependencies(files, project, evidence)
     return project
 
 
-def above(files: Files, project: NodeProject) -> dict[str, str]:
-    """Packages that the manifest above a project names, and its own doesn't: Node finds them there, too."""
+def find_parent_dependencies(files: RepoFiles, project: NodeProject) -> dict[str, str]:
+    """Return the version range of each package that only a parent directory declares; Node.js resolves these too."""
     if project.root == "." or project.context != project.root:
         return {}
-    folders = [folder for folder in _upwards(dirname(project.root)) if files.exists(join(folder, "package.json"))]
-    package = read_json(files, join(folders[0], "package.json")) if folders else {}
-    wishes = {} if has_workspaces(files, ".", package) else table(package, "dependencies")
-    return {str(name): str(wish) for name, wish in wishes.items() if name not in project.everything}
+    directories = [
+        directory
+        for directory in _ancestors(dirname(project.root))
+        if files.exists(join_path(directory, "package.json"))
+    ]
+    package = read_json(files, join_path(directories[0], "package.json")) if directories else {}
+    ranges = {} if has_workspaces(files, ".", package) else get_mapping(package, "dependencies")
+    return {
+        str(name): str(version_range)
+        for name, version_range in ranges.items()
+        if name not in project.all_dependencies
+    }
 
 
-def _upwards(folder: str) -> Iterator[str]:
-    while folder:
-        yield folder
-        folder = dirname(folder)
+def _ancestors(directory: str) -> Iterator[str]:
+    while directory:
+        yield directory
+        directory = dirname(directory)
     yield "."
 
 
-def _inherited(files: Files, project: NodeProject) -> set[str]:
-    """Of members of the same workspace, by the names that they have there, directly or not."""
+def _inherited_dependencies(files: RepoFiles, project: NodeProject) -> set[str]:
+    """Return the dependencies of the workspace members that the project depends on transitively."""
     if project.context == project.root:
         return set()
-    members = files.once(f"node members {project.context}", lambda: _members(files, project.context))
-    seen, waiting = set[str](), [project.dependencies]
-    while waiting:
-        for name in (waiting.pop() & members.keys()) - seen:
-            seen.add(name)
-            waiting.append({str(each) for each in table(members[name], "dependencies")})
-    return {str(each) for name in seen for each in table(members[name], "dependencies")}
+    members = files.memoize(f"node members {project.context}", lambda: _workspace_members(files, project.context))
+    visited, pending = set[str](), [project.dependencies]
+    while pending:
+        for name in (pending.pop() & members.keys()) - visited:
+            visited.add(name)
+            pending.append({str(each) for each in get_mapping(members[name], "dependencies")})
+    return {str(each) for name in visited for each in get_mapping(members[name], "dependencies")}
 
 
-def _members(files: Files, context: str) -> dict[str, dict[str, Any]]:
-    paths = files.named(("package.json",), context, 4)[:MAX_MEMBERS]
-    return {text_at(found, "name") or path: found for path in paths if (found := read_json(files, path))}
+def _workspace_members(files: RepoFiles, context: str) -> dict[str, dict[str, Any]]:
+    paths = files.find_by_name(("package.json",), context, 4)[:MAX_MEMBERS]
+    return {get_string(found, "name") or path: found for path in paths if (found := read_json(files, path))}
 
 
-def has_workspaces(files: Files, root: str, package: dict[str, Any]) -> bool:
-    """pnpm keeps its settings in the file that names the members, too."""
-    return "workspaces" in package or _PNPM_MEMBERS.search(_pnpm(files, root)) is not None
+def has_workspaces(files: RepoFiles, root: str, package: dict[str, Any]) -> bool:
+    """Return whether `root` declares workspace members. A `pnpm-workspace.yaml` may hold only settings."""
+    return "workspaces" in package or _PNPM_MEMBERS.search(_read_pnpm_workspace(files, root)) is not None
 
 
-def _workspace(files: Files, root: str) -> str | None:
-    """The nearest folder above whose workspaces include `root`, unless `root` has a lock file of its own."""
-    if root == "." or any(lock in names(files, root) for _, lock in _LOCKS):
+def _workspace_root(files: RepoFiles, root: str) -> str | None:
+    """Return the nearest parent whose workspaces include `root`, unless `root` has its own lock file."""
+    if root == "." or any(lock in list_file_names(files, root) for _, lock in _LOCK_FILES):
         return None
-    folder = root
-    while folder not in ("", "."):
-        folder = dirname(folder) or "."
-        inside = root if folder == "." else root[len(folder) + 1 :]
-        if any(fnmatchcase(inside, pattern.removeprefix("./").rstrip("/")) for pattern in _patterns(files, folder)):
-            return folder
+    directory = root
+    while directory not in ("", "."):
+        directory = dirname(directory) or "."
+        inside = root if directory == "." else root[len(directory) + 1 :]
+        if any(
+            fnmatchcase(inside, pattern.removeprefix("./").rstrip("/"))
+            for pattern in _workspace_patterns(files, directory)
+        ):
+            return directory
     return None
 
 
-def _patterns(files: Files, folder: str) -> list[str]:
-    declared = read_json(files, join(folder, "package.json")).get("workspaces")
-    listed = strings(declared) + strings(table(declared).get("packages"))
-    return listed + re.findall(r"^[ \t]*-[ \t]*[\"']?([^\"'\s#]+)[\"']?[ \t]*$", _pnpm(files, folder), re.MULTILINE)
+def _workspace_patterns(files: RepoFiles, directory: str) -> list[str]:
+    declared = read_json(files, join_path(directory, "package.json")).get("workspaces")
+    listed = get_string_list(declared) + get_string_list(get_mapping(declared).get("packages"))
+    return listed + re.findall(
+        r"^[ \t]*-[ \t]*[\"']?([^\"'\s#]+)[\"']?[ \t]*$", _read_pnpm_workspace(files, directory), re.MULTILINE
+    )
 
 
-def _pnpm(files: Files, folder: str) -> str:
-    return (files.text(join(folder, "pnpm-workspace.yaml")) or "")[:50_000]
+def _read_pnpm_workspace(files: RepoFiles, directory: str) -> str:
+    return (files.text(join_path(directory, "pnpm-workspace.yaml")) or "")[:50_000]
 
 
 _PNPM_MEMBERS = re.compile(r"^packages:[^\n]{0,200}(?:-|\n\s{0,9}-|\n\s{0,9}#[^\n]{0,200}\n|\[)", re.MULTILINE)
 
 
-def _choose_manager(files: Files, project: NodeProject, top: dict[str, Any]) -> None:
-    """`packageManager` decides, then the lock file. Any other release would fetch the one that is asked for."""
-    present = names(files, project.context)
-    asked = re.match(r"(npm|pnpm|yarn|bun)@(\d+(?:\.\d+){0,2})", text_at(top, "packageManager") or "")
-    locks = [(manager, lock) for manager, lock in _LOCKS if lock in present]
-    if asked:
-        project.manager, project.release = asked[1], asked[2]
-        project.lock = next((lock for manager, lock in locks if manager == asked[1]), None)
+def _set_package_manager(files: RepoFiles, project: NodeProject, root_package: dict[str, Any]) -> None:
+    """Set the package manager from `packageManager`, else from the lock file.
+
+    The exact version is kept, because any other version would download the requested one.
+    """
+    file_names = list_file_names(files, project.context)
+    declared = re.match(r"(npm|pnpm|yarn|bun)@(\d+(?:\.\d+){0,2})", get_string(root_package, "packageManager") or "")
+    locks = [(manager, lock) for manager, lock in _LOCK_FILES if lock in file_names]
+    if declared:
+        project.manager, project.manager_version = declared[1], declared[2]
+        project.lock = next((lock for manager, lock in locks if manager == declared[1]), None)
     elif locks:
         project.manager, project.lock = locks[0]
-    elif "pnpm-workspace.yaml" in present:
+    elif "pnpm-workspace.yaml" in file_names:
         project.manager = "pnpm"
-    if not project.release and project.lock:
-        project.release = _major_of_lock(
-            files.text(join(project.context, project.lock)) or "", project.manager, present
+    if not project.manager_version and project.lock:
+        project.manager_version = _manager_version_from_lock(
+            files.text(join_path(project.context, project.lock)) or "", project.manager, file_names
         )
 
 
-def _major_of_lock(text: str, manager: str, present: frozenset[str]) -> str:
+def _manager_version_from_lock(text: str, manager: str, file_names: frozenset[str]) -> str:
     if manager == "pnpm":
         found = re.search(r"lockfileVersion:\s*[\"']?(\d+)", text[:500])
-        return _PNPM_OF_LOCK.get(found[1] if found else "", "9")
+        return _PNPM_BY_LOCKFILE_VERSION.get(found[1] if found else "", "9")
     if manager == "yarn":
-        return "4" if "__metadata:" in text[:2000] or ".yarnrc.yml" in present else "1"
+        return "4" if "__metadata:" in text[:2000] or ".yarnrc.yml" in file_names else "1"
     return ""
 
 
-def _version(files: Files, project: NodeProject, top: dict[str, Any], notes: Notes) -> int:
-    places = [join(f, n) for f in dict.fromkeys((project.root, project.context)) for n in (".nvmrc", ".node-version")]
-    wishes = [(path, files.text(path) or "") for path in places]
-    wishes += [(project.path, text_at(owner, "engines", "node") or "") for owner in (project.package, top)]
-    if last := _last_compiled(project):
-        notes.clue("version", last, project.path)
+def _node_version(
+    files: RepoFiles, project: NodeProject, root_package: dict[str, Any], evidence: EvidenceCollector
+) -> int:
+    paths = [
+        join_path(f, n) for f in dict.fromkeys((project.root, project.context)) for n in (".nvmrc", ".node-version")
+    ]
+    ranges = [(path, files.text(path) or "") for path in paths]
+    ranges += [
+        (project.manifest_path, get_string(owner, "engines", "node") or "")
+        for owner in (project.package, root_package)
+    ]
+    if last := _max_version_for_node_sass(project):
+        evidence.add("version", last, project.manifest_path)
         return last
-    if _hashes_as_before(project) and not any(int(n) > _LAST_BEFORE for _, w in wishes for n in _MAJOR.findall(w)):
-        notes.clue("version", _LAST_BEFORE, project.path)
-        return _LAST_BEFORE
-    for path, wish in wishes:
-        if version := nearest_version(wish):
-            notes.clue("version", version, path, line_of(files.text(path), wish.strip()))
+    if _needs_legacy_openssl(project) and not any(
+        int(n) > _LAST_LEGACY_OPENSSL_NODE for _, w in ranges for n in _MAJOR.findall(w)
+    ):
+        evidence.add("version", _LAST_LEGACY_OPENSSL_NODE, project.manifest_path)
+        return _LAST_LEGACY_OPENSSL_NODE
+    for path, version_range in ranges:
+        if version := nearest_node_version(version_range):
+            evidence.add("version", version, path, find_line(files.text(path), version_range.strip()))
             return version
     return DEFAULT_VERSION
 
 
-def _last_compiled(project: NodeProject) -> int | None:
-    """The last Node that there is a compiled `node-sass` of its version for. Its sources need Python 2."""
-    declared = table(project.package, "dependencies") | table(project.package, "devDependencies")
+def _max_version_for_node_sass(project: NodeProject) -> int | None:
+    """Return the newest Node.js version with a prebuilt binary of the project's `node-sass`.
+
+    Building `node-sass` from source needs Python 2.
+    """
+    declared = get_mapping(project.package, "dependencies") | get_mapping(project.package, "devDependencies")
     major = _MAJOR.search(str(declared.get("node-sass", "")))
-    return _SASS.get(int(major[1])) if major else None
+    return _NODE_BY_NODE_SASS.get(int(major[1])) if major else None
 
 
-_SASS = {4: 14, 5: 14, 6: 16, 7: 16, 8: 18}  # https://github.com/sass/node-sass#node-version-support-policy
+_NODE_BY_NODE_SASS = {
+    4: 14,
+    5: 14,
+    6: 16,
+    7: 16,
+    8: 18,
+}  # https://github.com/sass/node-sass#node-version-support-policy
 _MAJOR = re.compile(r"(?<![\d.])v?(\d{1,2})(?![\d])")
-_LAST_BEFORE = 16
-_SINCE = {
+_LAST_LEGACY_OPENSSL_NODE = 16
+_FIRST_OPENSSL3_MAJOR = {
     "@angular-devkit/build-angular": 12,
     "@vue/cli-service": 5,
     "gatsby": 4,
@@ -253,49 +321,61 @@ _SINCE = {
 }
 
 
-def _hashes_as_before(project: NodeProject) -> bool:
-    """Older versions build with hashes that Node has no more since version 17. Newer managers need a newer Node."""
-    declared = table(project.package, "dependencies") | table(project.package, "devDependencies")
-    majors = {name: _MAJOR.search(str(declared[name])) for name in _SINCE.keys() & declared.keys()}
+def _needs_legacy_openssl(project: NodeProject) -> bool:
+    """Return whether the build tools use hash functions that Node.js 17 removed, and can run on Node.js 16.
+
+    Newer package managers need a newer Node.js.
+    """
+    declared = get_mapping(project.package, "dependencies") | get_mapping(project.package, "devDependencies")
+    majors = {name: _MAJOR.search(str(declared[name])) for name in _FIRST_OPENSSL3_MAJOR.keys() & declared.keys()}
     if any("openssl-legacy-provider" in script for script in project.scripts.values()):
-        return False  # Node 16 refuses what makes newer ones do it.
-    old = any(found and 0 < int(found[1]) < _SINCE[name] for name, found in majors.items())
-    return old and (project.manager == "npm" or (project.manager == "yarn" and project.release in ("", "1")))
+        return False  # Node.js 16 rejects this flag.
+    old = any(found and 0 < int(found[1]) < _FIRST_OPENSSL3_MAJOR[name] for name, found in majors.items())
+    return old and (project.manager == "npm" or (project.manager == "yarn" and project.manager_version in ("", "1")))
 
 
-def nearest_version(wish: str) -> int | None:
-    """The major version to use for `20`, `v20.1.0`, `>=18`, `^20 || ^22`, `lts/iron`; None when nothing is said."""
-    named = {"argon": 18, "hydrogen": 18, "iron": 20, "jod": 22, "krypton": 24}.get(
-        wish.strip().removeprefix("lts/").lower()
+def nearest_node_version(version_range: str) -> int | None:
+    """Return the major version for `20`, `v20.1.0`, `>=18`, `^20 || ^22` or `lts/iron`; None if unspecified."""
+    lts = {"argon": 18, "hydrogen": 18, "iron": 20, "jod": 22, "krypton": 24}.get(
+        version_range.strip().removeprefix("lts/").lower()
     )
-    if named:
-        return named
-    numbers = [int(found) for found in re.findall(r"(?<![\d.])v?(\d{1,2})(?:\.[\dx*]+)*", wish[:200])]
+    if lts:
+        return lts
+    numbers = [int(found) for found in re.findall(r"(?<![\d.])v?(\d{1,2})(?:\.[\dx*]+)*", version_range[:200])]
     if not numbers:
         return None
-    if ">" in wish and "<" not in wish:
+    if ">" in version_range and "<" not in version_range:
         return max(DEFAULT_VERSION, min(VERSIONS, key=lambda v: (v < min(numbers), v)))
     exact = [number for number in numbers if number in VERSIONS]
     return max(exact) if exact else min(VERSIONS, key=lambda v: (abs(v - numbers[0]), v))
 
 
-def _manifests(files: Files, project: NodeProject) -> tuple[str, ...]:
-    """What an installation reads, relative to the context: manifests of all workspaces, lock, settings, patches."""
-    context, present = project.context, names(files, project.context)
-    own = (project.manifest, project.lock, ".npmrc", ".yarnrc.yml", ".yarnrc", "pnpm-workspace.yaml", "bunfig.toml")
-    found = [name for name in own if name and name in present]
+def _install_files(files: RepoFiles, project: NodeProject) -> tuple[str, ...]:
+    """Return the files that installing reads, relative to the context: manifests, lock file, config, patches."""
+    context, file_names = project.context, list_file_names(files, project.context)
+    candidates = (
+        project.manifest,
+        project.lock,
+        ".npmrc",
+        ".yarnrc.yml",
+        ".yarnrc",
+        "pnpm-workspace.yaml",
+        "bunfig.toml",
+    )
+    found = [name for name in candidates if name and name in file_names]
     if project.manager == "yarn":
-        found += [path for path in (".yarn/releases", ".yarn/plugins") if files.paths(join(context, path), 1)]
-    found += ["patches"] if files.paths(join(context, "patches"), 1) else []
-    # From it Prisma makes its client while it is installed.
-    below = files.ending((".prisma",), context, 8)
+        found += [path for path in (".yarn/releases", ".yarn/plugins") if files.paths(join_path(context, path), 1)]
+    found += ["patches"] if files.paths(join_path(context, "patches"), 1) else []
+    # Prisma generates its client from the schema during installation.
+    nested = files.find_by_suffix((".prisma",), context, 8)
     if context != project.root or has_workspaces(files, project.root, project.package):
-        below += [path for path in files.named(("package.json",), context, 4) if dirname(path) != context]
-    found += [path if context == "." else path[len(context) + 1 :] for path in below[:MAX_MEMBERS]]
+        nested += [path for path in files.find_by_name(("package.json",), context, 4) if dirname(path) != context]
+    found += [path if context == "." else path[len(context) + 1 :] for path in nested[:MAX_MEMBERS]]
     return tuple(found)
 
 
-def note_dependencies(files: Files, project: NodeProject, notes: Notes) -> None:
-    text = files.text(project.path)
+def record_dependencies(files: RepoFiles, project: NodeProject, evidence: EvidenceCollector) -> None:
+    """Record each production dependency with its manifest line."""
+    text = files.text(project.manifest_path)
     for name in sorted(project.dependencies):
-        notes.clue("dependencies", name, project.path, line_of(text, f'"{name}"'))
+        evidence.add("dependencies", name, project.manifest_path, find_line(text, f'"{name}"'))

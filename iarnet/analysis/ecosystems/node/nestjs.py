@@ -1,47 +1,47 @@
-"""Microservices of NestJS: what one listens to is said by its transport (https://docs.nestjs.com/microservices/basics)."""
+"""Detection of NestJS microservices and their transports (https://docs.nestjs.com/microservices/basics)."""
 
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from iarnet.analysis.ecosystems.code_facts import Protocol
-from iarnet.analysis.ecosystems.manifests import matches
+from iarnet.analysis.ecosystems.code_facts import PortProtocol
+from iarnet.analysis.ecosystems.manifests import find_matches, line_at
 
-_CREATED = re.compile(r"\bcreateMicroservice\b(?:<[^>\n]{0,80}>)?\(")
+_CREATE_MICROSERVICE = re.compile(r"\bcreateMicroservice\b(?:<[^>\n]{0,80}>)?\(")
 _TRANSPORT = re.compile(r"\btransport\s{0,9}:\s{0,9}(?:Transport\.)?(\w{1,40})")
 _PORT = re.compile(r"\bport\s{0,9}:\s{0,9}([^\n]{1,200}?),?[ \t]*(?:\}|$)", re.MULTILINE)
 _HOST = re.compile(r"\bhost\b(?:\s{0,9}:[^\n,]{0,200}?[\"'`]([a-z0-9][\w.:]{1,80})[\"'`])?")
 _ADDRESS = re.compile(r"\burl\s{0,9}:[^\n]{0,200}?(?:([\w.]{1,80})|\}):(?:(\d{2,5})|\$\{([^}\n]{1,100})\})")
 _BROKERS = ("RMQ", "KAFKA", "NATS", "REDIS", "MQTT")
-_OPTIONS = 1_500
-"""How far behind the call its options are, in characters."""
+_MAX_OPTIONS_CHARS = 1_500
+"""How many characters after the call are searched for its options."""
 
 
 @dataclass(frozen=True)
-class Microservice:
-    """`port` as the code writes it, None for one that asks a broker for its messages; `line`: where that is said."""
+class NestMicroservice:
+    """A NestJS microservice. `port` is a source expression, or None if it consumes from a broker."""
 
     line: int
     port: str | None
     host: str | None = None
-    protocol: Protocol = "tcp"
+    protocol: PortProtocol = "tcp"
 
 
-def microservices(text: str) -> Iterator[Microservice]:
-    """Those that are nothing else: one that a web server is connected to listens beside it."""
-    for call in matches(_CREATED, text):
-        options = text[call.end() : call.end() + _OPTIONS]
+def find_nest_microservices(text: str) -> Iterator[NestMicroservice]:
+    """Yield the standalone microservices in a source file; those attached to a web server are ignored."""
+    for call in find_matches(_CREATE_MICROSERVICE, text):
+        options = text[call.end() : call.end() + _MAX_OPTIONS_CHARS]
         transport = _TRANSPORT.search(options)
-        line = text.count("\n", 0, call.start()) + 1
+        line = line_at(text, call.start())
         if transport and transport[1].upper() in _BROKERS:
-            yield Microservice(line, None)
+            yield NestMicroservice(line, None)
         elif transport and transport[1].upper() == "GRPC":
             address = _ADDRESS.search(options)
             port = (address[2] or address[3]) if address else "5000"
             line += options.count("\n", 0, address.start()) if address else 0
-            yield Microservice(line, port, address[1] if address else None, "grpc")
+            yield NestMicroservice(line, port, address[1] if address else None, "grpc")
         elif transport:
-            told, host = _PORT.search(options), _HOST.search(options)
-            said = host or told
-            line += options.count("\n", 0, said.start()) if said else 0
-            yield Microservice(line, told[1] if told else "3000", host[1] if host else "localhost")
+            port_option, host = _PORT.search(options), _HOST.search(options)
+            option = host or port_option
+            line += options.count("\n", 0, option.start()) if option else 0
+            yield NestMicroservice(line, port_option[1] if port_option else "3000", host[1] if host else "localhost")

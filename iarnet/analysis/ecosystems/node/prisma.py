@@ -1,4 +1,4 @@
-"""Prisma: programs that use it have no driver; its schema names their database.
+"""Detection of the database in a Prisma schema; projects that use Prisma depend on no database driver.
 
 https://www.prisma.io/docs/orm/reference/prisma-schema-reference#datasource
 """
@@ -6,33 +6,37 @@ https://www.prisma.io/docs/orm/reference/prisma-schema-reference#datasource
 import re
 from itertools import chain
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.code_facts import Seen
-from iarnet.analysis.ecosystems.manifests import line_of, matches
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.code_facts import CodeFacts
+from iarnet.analysis.ecosystems.manifests import find_line, find_matches
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
-from iarnet.analysis.files import nearest
+from iarnet.analysis.repo_files import sort_by_depth
 
 _PACKAGES = frozenset({"@prisma/client", "prisma"})
 _DATASOURCE = re.compile(r"^datasource\s+\w{1,60}\s{0,9}\{([^}]{0,2000})", re.MULTILINE)
 _PROVIDER = re.compile(r"\bprovider\s{0,9}=\s{0,9}\"(\w{1,20})\"")
-_SETTING = re.compile(r"\benv\(\"(\w{1,100})\"\)")
+_ENV_CALL = re.compile(r"\benv\(\"(\w{1,100})\"\)")
 _DRIVERS = {"postgresql": "pg", "postgres": "pg", "cockroachdb": "pg",
             "mysql": "mysql2", "mongodb": "mongodb", "sqlserver": "mssql"}  # fmt: skip
-"""What a program would depend on that reached the same database by itself. SQLite is a file."""
+"""The driver package that is equivalent to each provider. SQLite needs no server."""
 
 
-def note_database(files: Files, project: NodeProject, seen: Seen) -> None:
-    """Add the driver that its database stands for to what a project reaches, and where it asks for the address to
-    what it reads. The schema may be that of another member of the workspace."""
-    if not _PACKAGES & (project.reached | project.everything):
+def scan_prisma_datasource(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+    """Add the datasource's equivalent driver to `project`, and its URL variable to `facts`.
+
+    The schema may belong to another member of the workspace.
+    """
+    if not _PACKAGES & (project.runtime_dependencies | project.all_dependencies):
         return
-    paths = (nearest(files.ending((".prisma",), folder)) for folder in (project.root, project.context))
+    paths = (
+        sort_by_depth(files.find_by_suffix((".prisma",), directory)) for directory in (project.root, project.context)
+    )
     for path in chain.from_iterable(paths):
         text = files.text(path) or ""
-        for source in matches(_DATASOURCE, text):
+        for source in find_matches(_DATASOURCE, text):
             provider = _PROVIDER.search(source[1])
             if driver := _DRIVERS.get(provider[1] if provider else ""):
                 project.inherited.add(driver)
-            for setting in matches(_SETTING, source[1]):
-                seen.read(setting[1], path, line_of(text, setting[0]) or 1, required=True)
+            for variable in find_matches(_ENV_CALL, source[1]):
+                facts.record_env(variable[1], path, find_line(text, variable[0]) or 1, required=True)
             return

@@ -1,40 +1,52 @@
-"""PHP with or without Composer: Laravel, Symfony, WordPress, other frameworks, plain pages."""
+"""Detector for PHP applications with or without Composer: Laravel, Symfony, WordPress, others and plain scripts."""
 
 import re
 from dataclasses import replace
 from posixpath import normpath
 from typing import Any
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.php import START, PhpBuild, php_recipe
-from iarnet.analysis.ecosystems import commands, migration_commands
-from iarnet.analysis.ecosystems.code_facts import EnvRead
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_json, table, text_at
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.php import assets
-from iarnet.analysis.ecosystems.php import pages as php_pages
-from iarnet.analysis.ecosystems.php.needs import extensions, version
-from iarnet.analysis.ecosystems.program import Framework, Outline, chosen, library, profile
-from iarnet.analysis.ecosystems.source_patterns import Signs, read_signs
-from iarnet.analysis.keys import is_key
-from iarnet.analysis.services import by_setting
+from iarnet.analysis.backing_services import find_service_by_env
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.dockerfiles.php import APACHE_COMMAND, PhpBuild, generate_php_dockerfile
+from iarnet.analysis.ecosystems import migration_commands, start_commands
+from iarnet.analysis.ecosystems.code_facts import EnvVarRead
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import (
+    find_line,
+    get_mapping,
+    get_string,
+    join_path,
+    list_file_names,
+    read_json,
+)
+from iarnet.analysis.ecosystems.php.document_root import find_document_root, find_landing_directory
+from iarnet.analysis.ecosystems.php.platform_requirements import collect_php_extensions, select_php_version
+from iarnet.analysis.ecosystems.profile_builder import (
+    FrameworkSpec,
+    ServiceOutline,
+    build_library_profile,
+    build_profile,
+    match_framework,
+)
+from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
+from iarnet.analysis.generated_secrets import is_generatable_key
 from iarnet.models.component import ComponentKind
 
-PORT = 8080
+_DEFAULT_PORT = 8080
 FRAMEWORKS = (
-    Framework("laravel", ("laravel/framework", "laravel/laravel"), pages=True),
-    Framework("lumen", ("laravel/lumen-framework",)),
-    Framework("symfony", ("symfony/framework-bundle", "symfony/symfony"), pages=True),
-    Framework("wordpress", ("roots/wordpress", "johnpbloch/wordpress"), pages=True),
-    Framework("drupal", ("drupal/core", "drupal/core-recommended"), pages=True),
-    Framework("codeigniter", ("codeigniter4/framework",), pages=True),
-    Framework("cakephp", ("cakephp/cakephp",), pages=True),
-    Framework("yii", ("yiisoft/yii2", "yiisoft/yii"), pages=True),
-    Framework("slim", ("slim/slim",)),
-    Framework("laminas", ("laminas/laminas-mvc", "mezzio/mezzio"), pages=True),
+    FrameworkSpec("laravel", ("laravel/framework", "laravel/laravel"), serves_html=True),
+    FrameworkSpec("lumen", ("laravel/lumen-framework",)),
+    FrameworkSpec("symfony", ("symfony/framework-bundle", "symfony/symfony"), serves_html=True),
+    FrameworkSpec("wordpress", ("roots/wordpress", "johnpbloch/wordpress"), serves_html=True),
+    FrameworkSpec("drupal", ("drupal/core", "drupal/core-recommended"), serves_html=True),
+    FrameworkSpec("codeigniter", ("codeigniter4/framework",), serves_html=True),
+    FrameworkSpec("cakephp", ("cakephp/cakephp",), serves_html=True),
+    FrameworkSpec("yii", ("yiisoft/yii2", "yiisoft/yii"), serves_html=True),
+    FrameworkSpec("slim", ("slim/slim",)),
+    FrameworkSpec("laminas", ("laminas/laminas-mvc", "mezzio/mezzio"), serves_html=True),
 )
-_WORDPRESS = ("wp-load.php", "wp-config-sample.php", "wp-config.php", "wp-settings.php")
-SIGNS = Signs(
+_WORDPRESS_FILES = ("wp-load.php", "wp-config-sample.php", "wp-config.php", "wp-settings.php")
+SOURCE_PATTERNS = SourcePatterns(
     (".php",),
     re.compile(
         r"(?:\b(?:getenv|env)\(\s{0,20}|\$_(?:ENV|SERVER)\[\s{0,20})[\"'](?P<name>[A-Z][A-Z0-9_]{1,80})[\"']"
@@ -42,166 +54,205 @@ SIGNS = Signs(
     ),
     route=re.compile(r"(?:Route::|->)get\(\s{0,9}[\"'](?P<path>/?[\w/-]{1,60})[\"']"),
 )
-_REQUEST = re.compile(r"(?:HTTP|REQUEST|SERVER|REMOTE|SCRIPT|DOCUMENT|QUERY|PATH|PHP)_\w{1,80}|HTTPS|argv|argc")
-_CONFIGURED = r"%env\((?:\w{1,20}:){0,4}([A-Z][A-Z0-9_]{1,80})\)%"
-"""Symfony's way to name a setting."""
+_REQUEST_VARIABLES = re.compile(
+    r"(?:HTTP|REQUEST|SERVER|REMOTE|SCRIPT|DOCUMENT|QUERY|PATH|PHP)_\w{1,80}|HTTPS|argv|argc"
+)
+_SYMFONY_ENV = r"%env\((?:\w{1,20}:){0,4}([A-Z][A-Z0-9_]{1,80})\)%"
+"""Symfony's syntax for an environment variable in a config file."""
 _DRIVERS = {"mysql": "mysql", "mariadb": "mysql", "pgsql": "pg", "postgres": "pg", "postgresql": "pg"}
 _CONNECTION = re.compile(r"^(?:DB_CONNECTION|DATABASE_URL)[ \t]{0,20}=[ \t]{0,20}[\"']?(\w{1,20})", re.MULTILINE)
-_DATABASE = re.compile(r"^DB_HOST[ \t]{0,20}=", re.MULTILINE)
-"""Without a connection of another kind, it is MySQL's."""
+_DB_HOST = re.compile(r"^DB_HOST[ \t]{0,20}=", re.MULTILINE)
+"""`DB_HOST` without a connection type implies MySQL."""
 _DSN = re.compile(r"^(?!\s{0,40}(?:;|#|//|\*))[^\n]{0,300}?[\"'](mysql|pgsql):host=", re.MULTILINE)
-"""Not in a comment, where examples of several databases may stand."""
+"""A PDO DSN outside a comment; comments often list examples for several databases."""
 _MYSQLI = re.compile(r"\bmysqli(?:_connect)?\s{0,9}\(")
 _PORT = re.compile(r"^(?:APP_PORT|PORT)[ \t]{0,20}=[ \t]{0,20}[\"']?(\d{2,5})\b", re.MULTILINE)
 
 
-class Php:
+class PhpDetector:
+    """Detects PHP applications."""
+
     name = "php"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        present = names(files, root)
-        manifest = join(root, "composer.json")
-        pages = sorted(
-            (name for name in present if name.endswith(".php")), key=lambda name: (name != "index.php", name)
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile for a `composer.json` or a document root with PHP scripts, or None."""
+        file_names = list_file_names(files, root)
+        manifest = join_path(root, "composer.json")
+        scripts = sorted(
+            (name for name in file_names if name.endswith(".php")), key=lambda name: (name != "index.php", name)
         )
-        documents = php_pages.documents(files, root)
-        if "composer.json" not in present and documents is None and not (start and pages):
+        document_root = find_document_root(files, root)
+        if "composer.json" not in file_names and document_root is None and not (start and scripts):
             return None
-        if documents is None and "artisan" in present:
-            documents = "public"
-        notes = Notes()
-        composer = read_json(files, manifest, own=True) if "composer.json" in present else {}
+        if document_root is None and "artisan" in file_names:
+            document_root = "public"
+        evidence = EvidenceCollector()
+        composer = read_json(files, manifest, strict=True) if "composer.json" in file_names else {}
         dependencies = _dependencies(files, root, composer)
-        if documents is None and not start:
-            return library(root, "php", dependencies, notes)
-        framework = _framework(dependencies, present)
-        code = read_signs(files, root, SIGNS, ("composer.json",))
-        code.seen.env = [read for read in code.seen.env if not _REQUEST.fullmatch(read.name)]
-        for found in files.grep(_CONFIGURED, join(root, "config"), (".yaml",)):
-            if is_key(found.groups[0]):
-                code.seen.read(found.groups[0], found.path, found.line)
-        if framework and framework.name in _OFFERING:
-            choices = _choices(files, root, code.seen.env)
-            code.seen.env = [read for read in code.seen.env if not (_offered(read, root) and _spare(read, choices))]
+        if document_root is None and not start:
+            return build_library_profile(root, "php", dependencies, evidence)
+        framework = _detect_framework(dependencies, file_names)
+        code = scan_sources(files, root, SOURCE_PATTERNS, ("composer.json",))
+        code.facts.env = [read for read in code.facts.env if not _REQUEST_VARIABLES.fullmatch(read.name)]
+        for found in files.grep(_SYMFONY_ENV, join_path(root, "config"), (".yaml",)):
+            if is_generatable_key(found.groups[0]):
+                code.facts.record_env(found.groups[0], found.path, found.line)
+        if framework and framework.name in _MULTI_DRIVER_FRAMEWORKS:
+            choices = _selected_drivers(files, root, code.facts.env)
+            code.facts.env = [
+                read
+                for read in code.facts.env
+                if not (_is_in_framework_config(read, root) and _is_for_unused_driver(read, choices))
+            ]
             dependencies = {n: line for n, line in dependencies.items() if choices & _CLIENTS.get(n, choices)}
-        named = {name for text in code.texts.values() for name in _DSN.findall(text)}
-        dependencies |= {_DRIVERS[name]: None for name in named}
+        dsn_drivers = {name for text in code.texts.values() for name in _DSN.findall(text)}
+        dependencies |= {_DRIVERS[name]: None for name in dsn_drivers}
         if any(_MYSQLI.search(text) for text in code.texts.values()):
             dependencies |= {"ext-mysqli": None}
-        file = join(root, "index.php" if documents in (".", None) else f"{documents}/index.php")
-        other = manifest if composer or not pages else join(root, pages[0])
-        serves = start is None or _serves(start)
+        file = join_path(root, "index.php" if document_root in (".", None) else f"{document_root}/index.php")
+        fallback_file = manifest if composer or not scripts else join_path(root, scripts[0])
+        serves = start is None or _is_server_command(start)
         build = PhpBuild(
-            version(files, root, composer, notes),
-            START if serves else start or "",
-            documents or ".",
-            extensions(files, root, composer, dependencies, framework),
-            composed="composer.json" in present and not _brings_packages(files, root, composer),
-            assets=assets.script(files, root),
+            select_php_version(files, root, composer, evidence),
+            APACHE_COMMAND if serves else start or "",
+            document_root or ".",
+            collect_php_extensions(files, root, composer, dependencies, framework),
+            uses_composer="composer.json" in file_names and not _has_vendored_packages(files, root, composer),
+            assets=_asset_script(files, root),
             laravel=framework is not None and framework.name == "laravel",
-            tables=migration_commands.of_php(files, root, dependencies),
-            front=php_pages.front(files, root, documents),
+            migration_command=migration_commands.php_migration_command(files, root, dependencies),
+            redirect_dir=find_landing_directory(files, root, document_root),
         )
-        # What Symfony has for developers is not installed.
-        settled = {"APP_ENV": "prod"} if framework and framework.name == "symfony" else {}
-        outline = Outline(
+        # The image omits the packages that Symfony's `dev` environment needs.
+        fixed_env = {"APP_ENV": "prod"} if framework and framework.name == "symfony" else {}
+        outline = ServiceOutline(
             root,
             "php",
             manifest if composer else file,
             build.start,
             framework=framework,
-            file=file if files.exists(file) else other,
+            file=file if files.exists(file) else fallback_file,
             line=1,
-            seen=code.seen,
+            facts=code.facts,
             dependencies=dependencies,
-            kind=_kind(framework, serves=serves, start=start),
-            fixed=_port(files, root) if serves else None,
-            recipe=lambda port, env: php_recipe(replace(build, port=port, env={**settled, **env})),
+            kind=_component_kind(framework, serves=serves, start=start),
+            fixed_port=_configured_port(files, root) if serves else None,
+            render_dockerfile=lambda port, env: generate_php_dockerfile(
+                replace(build, port=port, env={**fixed_env, **env})
+            ),
         )
-        return profile(replace(outline, workers=() if start else _workers(outline, build)), notes)
+        return build_profile(replace(outline, workers=() if start else _horizon_workers(outline, build)), evidence)
 
 
-def _brings_packages(files: Files, root: str, composer: dict[str, Any]) -> bool:
-    """Some repositories have them among their own files, perhaps changed."""
-    folder = text_at(composer, "config", "vendor-dir") or "vendor"
-    return files.exists(normpath(join(root, f"{folder}/autoload.php")))
+def _has_vendored_packages(files: RepoFiles, root: str, composer: dict[str, Any]) -> bool:
+    """Return whether the vendor directory is committed; its packages may have been patched."""
+    directory = get_string(composer, "config", "vendor-dir") or "vendor"
+    return files.exists(normpath(join_path(root, f"{directory}/autoload.php")))
 
 
-def _dependencies(files: Files, root: str, composer: dict[str, Any]) -> dict[str, int | None]:
-    """With the driver that the settings for development name: frameworks bring all of them."""
-    text = files.text(join(root, "composer.json"))
-    found = {str(name).lower(): line_of(text, f'"{name}"') for name in table(composer, "require")}
-    for name in _EXAMPLES:
-        text = (files.text(join(root, name)) or "")[:50_000]
-        said = _CONNECTION.search(text)
-        if said or _DATABASE.search(text):
-            driver = _DRIVERS.get(said[1]) if said else "mysql"
+def _dependencies(files: RepoFiles, root: str, composer: dict[str, Any]) -> dict[str, int | None]:
+    """Return the Composer packages, plus the database driver that the `.env` example selects.
+
+    Frameworks ship all drivers, so the packages alone don't identify the database.
+    """
+    text = files.text(join_path(root, "composer.json"))
+    found = {str(name).lower(): find_line(text, f'"{name}"') for name in get_mapping(composer, "require")}
+    for name in _ENV_FILES:
+        text = (files.text(join_path(root, name)) or "")[:50_000]
+        connection = _CONNECTION.search(text)
+        if connection or _DB_HOST.search(text):
+            driver = _DRIVERS.get(connection[1]) if connection else "mysql"
             return found | ({driver: None} if driver else {})
     return found
 
 
-def _choices(files: Files, root: str, reads: list[EnvRead]) -> set[str]:
-    """The drivers that the project chooses, of all that the framework's configuration offers: `CACHE_STORE=database`
-    needs no Redis. What the example of the settings leaves out is as in the code."""
-    example = next((text for name in _EXAMPLES if (text := files.text(join(root, name)))), "")[:50_000]
-    said = dict(_CHOICE.findall(example))
-    usual = dict(_CHOICE.findall("\n".join(f"{read.name}={read.default}" for read in reads if read.default)))
-    return {value.lower() for value in (usual | said).values()} | {"*"}
+def _selected_drivers(files: RepoFiles, root: str, reads: list[EnvVarRead]) -> set[str]:
+    """Return the drivers that the project selects among those that the framework's configuration offers.
+
+    For example, `CACHE_STORE=database` needs no Redis. The `.env` example overrides the defaults in the code.
+    """
+    example = next((text for name in _ENV_FILES if (text := files.text(join_path(root, name)))), "")[:50_000]
+    example_values = dict(_DRIVER_VARIABLE.findall(example))
+    defaults = dict(
+        _DRIVER_VARIABLE.findall("\n".join(f"{read.name}={read.default}" for read in reads if read.default))
+    )
+    return {value.lower() for value in (defaults | example_values).values()} | {"*"}
 
 
-def _spare(read: EnvRead, choices: set[str]) -> bool:
-    service = by_setting(read.name)
+def _is_for_unused_driver(read: EnvVarRead, choices: set[str]) -> bool:
+    service = find_service_by_env(read.name)
     return service is not None and choices.isdisjoint({service.key, *service.images})
 
 
-def _offered(read: EnvRead, root: str) -> bool:
-    return "/config/" in f"/{read.file.removeprefix(join(root, ''))}".lower()
+def _is_in_framework_config(read: EnvVarRead, root: str) -> bool:
+    return "/config/" in f"/{read.file.removeprefix(join_path(root, ''))}".lower()
 
 
-_OFFERING = ("laravel", "lumen")
+_MULTI_DRIVER_FRAMEWORKS = ("laravel", "lumen")
 _CLIENTS = {"predis/predis": {"redis"}, "ext-redis": {"redis"}, "ext-memcached": {"memcached"}}
-_EXAMPLES = (".env.example", ".env", ".env.dist")
-_CHOICE = re.compile(
+_ENV_FILES = (".env.example", ".env", ".env.dist")
+_DRIVER_VARIABLE = re.compile(
     r"^([A-Z_]{1,40}_(?:CONNECTION|STORE|DRIVER))[ \t]{0,9}=[ \t]{0,9}[\"']?(\w{1,30})", re.MULTILINE
 )
 
 
-def _framework(dependencies: dict[str, int | None], present: frozenset[str]) -> Framework | None:
-    if not present.isdisjoint(_WORDPRESS):
+def _detect_framework(dependencies: dict[str, int | None], file_names: frozenset[str]) -> FrameworkSpec | None:
+    if not file_names.isdisjoint(_WORDPRESS_FILES):
         return next(framework for framework in FRAMEWORKS if framework.name == "wordpress")
-    return chosen(FRAMEWORKS, dependencies)
+    return match_framework(FRAMEWORKS, dependencies)
 
 
-def _serves(start: str) -> bool:
-    """Commands that start a server: ours takes its place."""
-    words = commands.words(start)
+def _is_server_command(start: str) -> bool:
+    """Return whether the command starts a web server, which the generated image replaces with its own."""
+    words = start_commands.split_command(start)
     server = words[:2] == ["php", "-S"] or "serve" in words or "server:run" in words or "server:start" in words
     return (
         server or words[:1] in (["apache2-foreground"], ["heroku-php-apache2"], ["php-fpm"]) or "heroku-php" in start
     )
 
 
-def _kind(framework: Framework | None, *, serves: bool, start: str | None) -> ComponentKind:
+def _component_kind(framework: FrameworkSpec | None, *, serves: bool, start: str | None) -> ComponentKind:
     if serves:
-        return "api" if framework and not framework.pages else "web"
-    words = commands.words(start or "")
-    once = words[:1] == ["php"] and not re.search(r"queue|horizon|work|consume|schedule", start or "")
-    return commands.kind_of(start or "") or ("job" if once else "worker")
+        return "api" if framework and not framework.serves_html else "web"
+    words = start_commands.split_command(start or "")
+    is_one_off = words[:1] == ["php"] and not re.search(r"queue|horizon|work|consume|schedule", start or "")
+    return start_commands.infer_component_kind(start or "") or ("job" if is_one_off else "worker")
 
 
-def _workers(outline: Outline, build: PhpBuild) -> tuple[Profile, ...]:
-    """Horizon runs the queues of Laravel."""
+def _horizon_workers(outline: ServiceOutline, build: PhpBuild) -> tuple[ProjectProfile, ...]:
+    """Return a Horizon worker for Laravel's queues, if the project depends on Horizon."""
     if "laravel/horizon" not in outline.dependencies:
         return ()
     start = "php artisan horizon"
-    recipe = php_recipe(replace(build, start=start))
-    worker = replace(outline, start=start, kind="worker", fixed=None, recipe=lambda port, env: recipe)
-    return (profile(worker, Notes()),)
+    dockerfile = generate_php_dockerfile(replace(build, start=start))
+    worker = replace(
+        outline, start=start, kind="worker", fixed_port=None, render_dockerfile=lambda port, env: dockerfile
+    )
+    return (build_profile(worker, EvidenceCollector()),)
 
 
-def _port(files: Files, root: str) -> int:
+def _configured_port(files: RepoFiles, root: str) -> int:
     for name in (".env", ".env.example"):
-        found = _PORT.search((files.text(join(root, name)) or "")[:50_000])
+        found = _PORT.search((files.text(join_path(root, name)) or "")[:50_000])
         if found and 1024 <= int(found[1]) < 65536:
             return int(found[1])
-    return PORT
+    return _DEFAULT_PORT
+
+
+_IGNORED_ASSETS = re.compile(r"^/?public/(?:assets|build|css|dist|js)(?:/\*?)?$", re.MULTILINE)
+_UNSUPPORTED_ASSET_TOOLS = re.compile(r"\"(?:node-sass|file:vendor|laravel-mix\": \"\D{0,2}[1-5]\.)")
+"""Build tools that fail on current Node.js versions, or that need Composer to run first."""
+_ASSET_SCRIPTS = ("production", "prod", "build")
+
+
+def _asset_script(files: RepoFiles, root: str) -> str:
+    """Return the npm script that builds the assets, or an empty string if they are committed or can't be built."""
+    path = join_path(root, "package.json")
+    text = (files.text(path) or "")[:100_000]
+    if "vite" in text:
+        return "build"
+    ignored = (files.text(join_path(root, ".gitignore")) or "")[:20_000]
+    scripts = get_mapping(read_json(files, path), "scripts") if text else {}
+    if not _IGNORED_ASSETS.search(ignored) or _UNSUPPORTED_ASSET_TOOLS.search(text):
+        return ""
+    return next((name for name in _ASSET_SCRIPTS if name in scripts), "")

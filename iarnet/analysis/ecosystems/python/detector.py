@@ -1,57 +1,63 @@
-"""Python: pip, uv, poetry, pdm, pipenv; web frameworks, data pages, task queues, scripts."""
+"""Detector for Python projects (pip, uv, Poetry, PDM, Pipenv): web apps, dashboards, task queues and scripts."""
 
 import ast
 import re
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from posixpath import basename
 
 from packaging.utils import canonicalize_name
 
-from iarnet.analysis.base import Files, Profile
-from iarnet.analysis.dockerfiles.python import PythonBuild, python_recipe
-from iarnet.analysis.ecosystems import commands
+from iarnet.analysis.base import ProjectProfile, RepoFiles
+from iarnet.analysis.directory_roles import MANIFEST_NAMES
+from iarnet.analysis.dockerfiles.python import PythonBuild, generate_python_dockerfile
+from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK,
-    Listen,
-    Protocol,
-    Seen,
-    health_check,
-    health_route,
-    opened,
-    ports,
-    resolve,
-    settings,
+    LOOPBACK_HOSTS,
+    CodeFacts,
+    PortProtocol,
+    SocketListener,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+    resolve_listener_ports,
 )
-from iarnet.analysis.ecosystems.commands import TOOLS
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, shows, sources
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.python.code import TELLING, Module, adopt_factory_calls, constant, read_module
-from iarnet.analysis.ecosystems.python.companions import companions
-from iarnet.analysis.ecosystems.python.imports import reached
-from iarnet.analysis.ecosystems.python.manifests import MANIFESTS, PythonProject, read_project
-from iarnet.analysis.ecosystems.python.network import mounts_with_prefix, note_network
-from iarnet.analysis.ecosystems.python.program import Program
-from iarnet.analysis.ecosystems.python.programs import (
-    ENTRIES,
-    LOOPS,
+from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import find_line, has_match, join_path, list_file_names, list_source_files
+from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.python.entry_points import (
+    ENTRY_FILES,
+    LONG_RUNNING_CODE,
     SERVER_PORTS,
-    declared_program,
-    find_programs,
-    making_tables,
-    prepared,
-    runs_uv,
-    settings_module,
-    unwrapped,
+    add_startup_steps,
+    calls_uv_run,
+    find_django_settings_module,
+    find_migration_command,
+    find_processes,
+    process_from_command,
+    strip_run_wrappers,
 )
-from iarnet.analysis.ecosystems.python.removed_apis import written_for
-from iarnet.analysis.ecosystems.python.settings import note_settings
-from iarnet.analysis.ecosystems.python.undeclared_imports import KNOWN, forgotten
-from iarnet.analysis.ecosystems.sizes import size
-from iarnet.analysis.ecosystems.spaces import packages, space
-from iarnet.analysis.folders import MANIFESTS as FOLDERS_WITH
-from iarnet.analysis.readme import told_port
+from iarnet.analysis.ecosystems.python.env_vars import scan_env_vars
+from iarnet.analysis.ecosystems.python.huggingface_spaces import read_apt_packages, read_space_config
+from iarnet.analysis.ecosystems.python.import_graph import find_imported_files
+from iarnet.analysis.ecosystems.python.listeners import has_prefixed_routers, scan_listeners_and_routes
+from iarnet.analysis.ecosystems.python.manifests import MANIFESTS, PythonProject, read_python_project
+from iarnet.analysis.ecosystems.python.module_parser import (
+    HIGH_PRIORITY_KEYWORDS,
+    PythonModule,
+    get_string_literal,
+    parse_python_module,
+    resolve_factory_calls,
+)
+from iarnet.analysis.ecosystems.python.process import PythonProcess
+from iarnet.analysis.ecosystems.python.undeclared_imports import PACKAGE_BY_IMPORT, find_undeclared_packages
+from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins, version_caps_from_usage
+from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
+from iarnet.analysis.readme_instructions import find_readme_port
 from iarnet.models.component import ComponentKind
 
 _FRAMEWORKS = ("django", "streamlit", "gradio", "python-fasthtml", "fastapi", "litestar", "quart", "sanic", "flask",
@@ -59,323 +65,389 @@ _FRAMEWORKS = ("django", "streamlit", "gradio", "python-fasthtml", "fastapi", "l
 
 
 @dataclass
-class _Reading:
-    """Everything read from one folder. `paths` are all its source files, `modules` those with something of interest,
-    `shown` what each of these shows, by path."""
+class _ProjectScan:
+    """The scanned contents of one directory.
+
+    Attributes:
+        paths: All source files.
+        modules: The files that were relevant enough to parse.
+        facts_by_path: The facts found in each parsed module.
+    """
 
     root: str
     project: PythonProject
     paths: list[str]
-    modules: list[Module]
-    notes: Notes
-    shown: dict[str, Seen]
+    modules: list[PythonModule]
+    evidence: EvidenceCollector
+    facts_by_path: dict[str, CodeFacts]
 
-    def seen(self, within: frozenset[str] | None = None) -> Seen:
-        """What the modules show, or those of them whose path is in `within`."""
-        seen = Seen()
-        for path, shown in self.shown.items():
+    def merged_facts(self, within: frozenset[str] | None = None) -> CodeFacts:
+        """Return the merged facts of all modules, or of those whose path is in `within`."""
+        facts = CodeFacts()
+        for path, module_facts in self.facts_by_path.items():
             if within is None or path in within:
-                seen.add(shown)
-        resolve(seen)
-        return seen
+                facts.merge(module_facts)
+        resolve_listener_ports(facts)
+        return facts
 
 
-PARSED, MOST = 200_000, 400_000
-"""Characters, of the files nearest to the root; beyond the first only those that tell most are parsed, and beyond the
-second only those that are asked for."""
-OTHERS = FOLDERS_WITH - frozenset(MANIFESTS)
-"""Beside one of these, a script is no program that a command in another language may mean."""
+_SOFT_PARSE_LIMIT, _HARD_PARSE_LIMIT = 200_000, 400_000
+"""Parsing budget in characters, spent on the shallowest files first.
+
+Past the soft limit only files with high-priority keywords are parsed; past the hard limit only entry files.
+"""
+_OTHER_MANIFESTS = MANIFEST_NAMES - frozenset(MANIFESTS)
+"""Manifests of other languages. Next to one, a Python script is not what a non-Python command starts."""
 
 
-class Python:
+class PythonDetector:
+    """Detects Python projects."""
+
     name = "python"
 
-    def recognise(self, files: Files, root: str, start: str | None = None) -> Profile | None:
-        present = names(files, root)
-        declares = any(
-            name in MANIFESTS or (name.startswith("requirements") and name.endswith(".txt")) for name in present
+    def detect(self, files: RepoFiles, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the project's main process, with further processes as its workers."""
+        file_names = list_file_names(files, root)
+        has_manifest = any(
+            name in MANIFESTS or (name.startswith("requirements") and name.endswith(".txt")) for name in file_names
         )
-        runs = any(name in ENTRIES for name in present)
-        named = _speaks_python(start or "") and any(name.endswith(".py") for name in present)
-        if not (declares or runs or named) or (start and not (declares or named) and present & OTHERS):
+        has_entry_file = any(name in ENTRY_FILES for name in file_names)
+        has_python_command = _is_python_command(start or "") and any(name.endswith(".py") for name in file_names)
+        if not (has_manifest or has_entry_file or has_python_command) or (
+            start and not (has_manifest or has_python_command) and file_names & _OTHER_MANIFESTS
+        ):
             return None
-        reading = _read(files, root, start or "")
-        programs = _programs(files, reading, start)
-        if not programs:
-            return _library(reading) if reading.project.declared and reading.paths else None
-        profiles = [_profile(files, reading, program, main=index == 0) for index, program in enumerate(programs)]
-        return Profile(**{**profiles[0].__dict__, "workers": tuple(profiles[1:])})
+        scan = _scan_project(files, root, start or "")
+        processes = _select_processes(files, scan, start)
+        if not processes:
+            return _library_profile(scan) if scan.project.has_manifest and scan.paths else None
+        profiles = [
+            _service_profile(files, scan, process, main=index == 0) for index, process in enumerate(processes)
+        ]
+        return replace(profiles[0], workers=tuple(profiles[1:]))
 
 
-def _speaks_python(start: str) -> bool:
-    return ".py" in start or TOOLS.get(next(iter(commands.words(start)), "")) == "python"
+def _is_python_command(start: str) -> bool:
+    return (
+        ".py" in start or ECOSYSTEM_BY_EXECUTABLE.get(next(iter(start_commands.split_command(start)), "")) == "python"
+    )
 
 
-def _read(files: Files, root: str, start: str) -> _Reading:
-    notes = Notes()
-    project = read_project(files, root, notes)
-    paths = sources(files, root, (".py",), MANIFESTS)
-    modules, shown = files.once(f"python {root}", lambda: _modules(files, paths, set(ENTRIES)))
-    named = {f"{name}.py" for name in re.findall(r"(\w+)(?:\.py\b|:\w+|\s|$)", start)}
-    if {path for path in paths if basename(path) in named} - {module.path for module in modules}:
-        modules, shown = _modules(files, paths, named | set(ENTRIES))
-    reading = _Reading(root, project, paths, modules, notes, shown)
-    if not project.declared:
-        _guess_dependencies(files, reading)
+def _scan_project(files: RepoFiles, root: str, start: str) -> _ProjectScan:
+    evidence = EvidenceCollector()
+    project = read_python_project(files, root, evidence)
+    paths = list_source_files(files, root, (".py",), MANIFESTS)
+    modules, facts_by_path = files.memoize(f"python {root}", lambda: _parse_modules(files, paths, set(ENTRY_FILES)))
+    command_files = {f"{name}.py" for name in re.findall(r"(\w+)(?:\.py\b|:\w+|\s|$)", start)}
+    if {path for path in paths if basename(path) in command_files} - {module.path for module in modules}:
+        modules, facts_by_path = _parse_modules(files, paths, command_files | set(ENTRY_FILES))
+    scan = _ProjectScan(root, project, paths, modules, evidence, facts_by_path)
+    if not project.has_manifest:
+        _infer_dependencies(files, scan)
     if project.lock is None:
-        _complete(files, reading)
-    return reading
+        _add_missing_requirements(files, scan)
+    return scan
 
 
-_NEAREST = 300
+_MAX_IMPORT_SCAN_FILES = 300
 
 
-def _complete(files: Files, reading: _Reading) -> None:
-    """What the code tells of its packages, and the files of requirements don't."""
-    project, texts = reading.project, [files.text(path) or "" for path in reading.paths[:_NEAREST]]
-    lacking = forgotten(files, reading.root, texts, project.dependencies)
-    project.dependencies |= {*lacking}
-    asked = [*project.asked, *project.wanted, *lacking]
-    older = written_for(texts, asked)
-    if lacking or older:
-        project.adds = tuple(dict.fromkeys((*project.adds, *lacking, *older, *companions([*asked, *older]))))
+def _add_missing_requirements(files: RepoFiles, scan: _ProjectScan) -> None:
+    """Add the packages and version caps that the code needs and the requirements files omit."""
+    project, texts = scan.project, [files.text(path) or "" for path in scan.paths[:_MAX_IMPORT_SCAN_FILES]]
+    undeclared = find_undeclared_packages(files, scan.root, texts, project.dependencies)
+    project.dependencies |= {*undeclared}
+    requirements = [*project.requirement_lines, *project.inline_requirements, *undeclared]
+    caps = version_caps_from_usage(texts, requirements)
+    if undeclared or caps:
+        project.extra_requirements = tuple(
+            dict.fromkeys(
+                (*project.extra_requirements, *undeclared, *caps, *version_caps_from_pins([*requirements, *caps]))
+            )
+        )
 
 
-def _modules(files: Files, paths: list[str], always: set[str]) -> tuple[list[Module], dict[str, Seen]]:
-    """Those that may matter, with what they show. `always`: names of files that matter anyway."""
-    modules: list[Module] = []
+def _parse_modules(
+    files: RepoFiles, paths: list[str], always: set[str]
+) -> tuple[list[PythonModule], dict[str, CodeFacts]]:
+    """Parse the relevant files and scan them. `always` holds file names that are parsed in any case."""
+    modules: list[PythonModule] = []
     parsed = 0
     for path in paths:
-        text, asked = files.text(path) or "", basename(path) in always
-        if asked or parsed < PARSED or (parsed < MOST and shows(TELLING, text)):
-            module = read_module(path, text, always=asked)
+        text, forced = files.text(path) or "", basename(path) in always
+        if (
+            forced
+            or parsed < _SOFT_PARSE_LIMIT
+            or (parsed < _HARD_PARSE_LIMIT and has_match(HIGH_PRIORITY_KEYWORDS, text))
+        ):
+            module = parse_python_module(path, text, always=forced)
             modules += [module] if module else []
             parsed += len(text) if module else 0
-    adopt_factory_calls(modules)
-    return modules, _shown(modules)
+    resolve_factory_calls(modules)
+    return modules, _scan_modules(modules)
 
 
-def _shown(modules: list[Module]) -> dict[str, Seen]:
+def _scan_modules(modules: list[PythonModule]) -> dict[str, CodeFacts]:
     framework_of = {app.name: app.framework for module in modules for app in module.apps if not app.factory}
-    prefixed = mounts_with_prefix(modules)
-    shown = {module.path: Seen() for module in modules}
+    prefixed = has_prefixed_routers(modules)
+    facts_by_path = {module.path: CodeFacts() for module in modules}
     for module in modules:
-        note_settings(module, shown[module.path])
-        note_network(module, shown[module.path], framework_of, prefixed=prefixed)
-    return shown
+        scan_env_vars(module, facts_by_path[module.path])
+        scan_listeners_and_routes(module, facts_by_path[module.path], framework_of, prefixed=prefixed)
+    return facts_by_path
 
 
-def _programs(files: Files, reading: _Reading, start: str | None) -> list[Program]:
-    http = [listen for listen in reading.seen().listens if listen.protocol == "http"]
-    found = opened(Seen(listens=http))
+def _select_processes(files: RepoFiles, scan: _ProjectScan, start: str | None) -> list[PythonProcess]:
+    http = [listener for listener in scan.merged_facts().listeners if listener.protocol == "http"]
+    found = find_primary_listener(CodeFacts(listeners=http))
     known_port = found.port if found else None
 
-    def port_of(framework: str) -> int:
+    def port_for(framework: str) -> int:
         return known_port or SERVER_PORTS.get(framework, 8000)
 
-    if start is None and (shown := space(files, reading.root)):
-        return [declared_program(shown.start, reading.modules, reading.root, shown.sdk)]
-    programs = find_programs(files, reading.root, reading.modules, reading.project.dependencies, port_of)
+    if start is None and (space := read_space_config(files, scan.root)):
+        return [process_from_command(space.start, scan.modules, scan.root, space.sdk)]
+    processes = find_processes(files, scan.root, scan.modules, scan.project.dependencies, port_for)
     if start is None:
-        return programs or _console_script(files, reading)
-    framework = programs[0].framework if programs else _declared_framework(reading.project)
-    return [declared_program(start, reading.modules, reading.root, framework)]
+        return processes or _console_script(files, scan)
+    framework = processes[0].framework if processes else _declared_framework(scan.project)
+    return [process_from_command(start, scan.modules, scan.root, framework)]
 
 
-def _console_script(files: Files, reading: _Reading) -> list[Program]:
-    """A command that the project installs is a program to deploy when some code behind it serves, or when it is all
-    that the repository holds."""
-    scripts = reading.project.scripts
-    serves = bool(reading.seen().listens)
-    alone = len(scripts) == 1 and len(files.named(("pyproject.toml",))) == 1
-    if not scripts or not (serves or alone):
+def _console_script(files: RepoFiles, scan: _ProjectScan) -> list[PythonProcess]:
+    """Return a console script as the process if the code opens a port, or if it is the repository's only one."""
+    scripts = scan.project.scripts
+    serves = bool(scan.merged_facts().listeners)
+    is_only_script = len(scripts) == 1 and len(files.find_by_name(("pyproject.toml",))) == 1
+    if not scripts or not (serves or is_only_script):
         return []
-    file = join(reading.root, "pyproject.toml")
-    return [Program(min(scripts, key=len), None, "api" if serves else "job", file, listens=serves, confidence=0.5)]
+    file = join_path(scan.root, "pyproject.toml")
+    return [
+        PythonProcess(min(scripts, key=len), None, "api" if serves else "job", file, listens=serves, confidence=0.5)
+    ]
 
 
 def _declared_framework(project: PythonProject) -> str | None:
     return next((name for name in _FRAMEWORKS if name in project.dependencies), None)
 
 
-def _guess_dependencies(files: Files, reading: _Reading) -> None:
-    """Without a manifest what the code imports is what it needs."""
-    tops = {name.split(".")[0] for module in reading.modules for name in module.imports}
+def _infer_dependencies(files: RepoFiles, scan: _ProjectScan) -> None:
+    """Infer the dependencies from the imports, for a project without a manifest."""
+    tops = {name.split(".")[0] for module in scan.modules for name in module.imports}
     local = {
-        path.removeprefix(join(reading.root, "")).split("/")[0].removesuffix(".py")
-        for path in files.paths(reading.root)
+        path.removeprefix(join_path(scan.root, "")).split("/")[0].removesuffix(".py")
+        for path in files.paths(scan.root)
     }
-    foreign = sorted(top for top in tops - sys.stdlib_module_names - local if top)
-    reading.project.wanted = [KNOWN.get(top, top) for top in foreign]
-    reading.project.dependencies = {canonicalize_name(name) for name in reading.project.wanted}
-    if foreign:
-        message = f"no requirements file; the imports say {', '.join(reading.project.wanted)}, of any version"
-        reading.notes.warn("no-manifest", message, reading.root if reading.root != "." else None)
+    third_party = sorted(top for top in tops - sys.stdlib_module_names - local if top)
+    scan.project.inline_requirements = [PACKAGE_BY_IMPORT.get(top, top) for top in third_party]
+    scan.project.dependencies = {canonicalize_name(name) for name in scan.project.inline_requirements}
+    if third_party:
+        message = (
+            "No requirements file found. Unpinned packages are inferred from imports: "
+            f"{', '.join(scan.project.inline_requirements)}."
+        )
+        scan.evidence.warn("no-manifest", message, scan.root if scan.root != "." else None)
 
 
-def _library(reading: _Reading) -> Profile:
-    framework = _declared_framework(reading.project)
-    return Profile(
-        root=reading.root,
+def _library_profile(scan: _ProjectScan) -> ProjectProfile:
+    framework = _declared_framework(scan.project)
+    return ProjectProfile(
+        root=scan.root,
         language="python",
         framework=framework,
         kind="job",
-        env=settings(reading.seen().env, reading.notes),
-        dependencies=frozenset(reading.project.dependencies),
-        context=reading.root,
-        clues=tuple(reading.notes.clues),
-        warnings=tuple(reading.notes.warnings),
+        env=collect_env_vars(scan.merged_facts().env, scan.evidence),
+        dependencies=frozenset(scan.project.dependencies),
+        context=scan.root,
+        evidence=tuple(scan.evidence.entries),
+        warnings=tuple(scan.evidence.warnings),
         runnable=False,
     )
 
 
-def _profile(files: Files, reading: _Reading, program: Program, *, main: bool) -> Profile:
-    notes = reading.notes if main else Notes()
-    within = _within(files, reading, program)
-    seen = reading.seen(within)
-    listen = opened(seen, program.file if program.file_only else None)
-    port, protocol = _port(program, listen, lambda: told_port(files, reading.root))
-    given = _given(program, port, listen if program.file_only else None)
-    _note_mistakes([module for module in reading.modules if within is None or module.path in within], notes)
-    if program.framework == "django":
-        _note_hosts(reading, notes)
-        module = settings_module(files, reading.root)
-        given |= {"DJANGO_SETTINGS_MODULE": module} if module else {}
-    env = settings(seen.env, notes, given)
-    _explain(files, program, port, listen, notes)
-    if program.listens and (route := health_route(seen)):
-        notes.clue("health", route.path, route.file, route.line)
-    return Profile(
-        root=reading.root,
+def _service_profile(files: RepoFiles, scan: _ProjectScan, process: PythonProcess, *, main: bool) -> ProjectProfile:
+    evidence = scan.evidence if main else EvidenceCollector()
+    within = _process_files(files, scan, process)
+    facts = scan.merged_facts(within)
+    listener = find_primary_listener(facts, process.file if process.binds_in_code else None)
+    port, protocol = _select_port(process, listener, lambda: find_readme_port(files, scan.root))
+    env_values = _port_env_values(process, port, listener if process.binds_in_code else None)
+    _warn_about_syntax_errors(
+        [module for module in scan.modules if within is None or module.path in within], evidence
+    )
+    if process.framework == "django":
+        _warn_about_allowed_hosts(scan, evidence)
+        module = find_django_settings_module(files, scan.root)
+        env_values |= {"DJANGO_SETTINGS_MODULE": module} if module else {}
+    env = collect_env_vars(facts.env, evidence, env_values)
+    _record_evidence(files, process, port, listener, evidence)
+    if process.listens and (route := find_health_route(facts)):
+        evidence.add("health", route.path, route.file, route.line)
+    return ProjectProfile(
+        root=scan.root,
         language="python",
-        framework=program.framework,
-        kind=_kind(files, program, seen, within),
-        start_command=program.start,
-        ports=ports(port, protocol),
+        framework=process.framework,
+        kind=_component_kind(files, process, facts, within),
+        start_command=process.start,
+        ports=make_ports(port, protocol),
         env=env,
-        health=health_check(seen, port) if program.listens else None,
-        resources=size(program.framework or "python", reading.project.dependencies),
-        dependencies=frozenset(reading.project.dependencies),
-        recipe=python_recipe(_build(files, reading, program, port, given)),
-        context=reading.project.context or reading.root,
-        optional=frozenset(seen.optional),
-        tables=making_tables(files, reading.root, program, reading.project.dependencies),
-        clues=tuple(notes.clues),
-        warnings=tuple(notes.warnings),
+        health=build_health_check(facts, port) if process.listens else None,
+        resources=estimate_resources(process.framework or "python", scan.project.dependencies),
+        dependencies=frozenset(scan.project.dependencies),
+        generated_dockerfile=generate_python_dockerfile(_build_options(files, scan, process, port, env_values)),
+        context=scan.project.context or scan.root,
+        optional_env=frozenset(facts.optional_env),
+        migration_command=find_migration_command(files, scan.root, process, scan.project.dependencies),
+        evidence=tuple(evidence.entries),
+        warnings=tuple(evidence.warnings),
     )
 
 
-def _note_mistakes(modules: list[Module], notes: Notes) -> None:
-    """It is the program's own Python that decides, which may be a newer one."""
-    reader = ".".join(map(str, sys.version_info[:2]))
+def _warn_about_syntax_errors(modules: list[PythonModule], evidence: EvidenceCollector) -> None:
+    """Warn about syntax errors. They are not fatal, as the service may run on a newer Python than the analyzer."""
+    version = ".".join(map(str, sys.version_info[:2]))
     for module in modules:
-        if mistake := module.mistake:
-            notes.warn("syntax", f"Python {reader} can't parse it: {mistake.msg}", module.path, mistake.lineno)
+        if error := module.syntax_error:
+            evidence.warn(
+                "syntax", f"Python {version} can't parse this file: {error.msg}.", module.path, error.lineno
+            )
 
 
-def _note_hosts(reading: _Reading, notes: Notes) -> None:
-    """Django answers nobody else, and its health check asks for one that it knows."""
-    for module in reading.modules:
+def _warn_about_allowed_hosts(scan: _ProjectScan, evidence: EvidenceCollector) -> None:
+    """Warn if Django's `ALLOWED_HOSTS` is a fixed list, as requests for any other host are rejected."""
+    for module in scan.modules:
         listed = module.constants.get("ALLOWED_HOSTS")
-        hosts = [constant(item) for item in listed.elts] if isinstance(listed, ast.List | ast.Tuple) else [None]
+        hosts = (
+            [get_string_literal(item) for item in listed.elts] if isinstance(listed, ast.List | ast.Tuple) else [None]
+        )
         if listed and None not in hosts and "*" not in hosts:
-            known = ", ".join(map(str, hosts)) or "localhost"
-            message = f"it answers only for {known}, and with 400 under all other names"
-            notes.warn("hosts", message, module.path, listed.lineno)
+            allowed = ", ".join(map(str, hosts)) or "localhost"
+            message = f"ALLOWED_HOSTS allows only {allowed}. Django responds to any other host with status 400."
+            evidence.warn("hosts", message, module.path, listed.lineno)
 
 
-def _within(files: Files, reading: _Reading, program: Program) -> frozenset[str] | None:
-    """The files that belong to the program; None where a framework finds its modules by itself."""
-    if program.framework in ("django", "celery", "dramatiq", "rq") or program.file not in reading.paths:
+def _process_files(files: RepoFiles, scan: _ProjectScan, process: PythonProcess) -> frozenset[str] | None:
+    """Return the files that belong to the process, or None if its framework discovers modules dynamically."""
+    if process.framework in ("django", "celery", "dramatiq", "rq") or process.file not in scan.paths:
         return None
-    found = reached(files, reading.root, reading.paths, program.file)
-    beside = [path for path in reading.paths if "/pages/" in f"/{path}"] if program.framework == "streamlit" else []
-    return found.union(beside)
+    found = find_imported_files(files, scan.root, scan.paths, process.file)
+    streamlit_pages = (
+        [path for path in scan.paths if "/pages/" in f"/{path}"] if process.framework == "streamlit" else []
+    )
+    return found.union(streamlit_pages)
 
 
-def _kind(files: Files, program: Program, seen: Seen, within: frozenset[str] | None) -> ComponentKind:
-    """A program that waits in a loop, be it in a file that it imports, is a worker and not a job."""
-    if program.kind == "api" and seen.pages:
+def _component_kind(
+    files: RepoFiles, process: PythonProcess, facts: CodeFacts, within: frozenset[str] | None
+) -> ComponentKind:
+    """Return the component kind; a script with an endless loop, even in an imported file, is a worker, not a job."""
+    if process.kind == "api" and facts.serves_html:
         return "web"
-    texts = ((files.text(path) or "")[:PARSED] for path in sorted(within or ()))
+    texts = ((files.text(path) or "")[:_SOFT_PARSE_LIMIT] for path in sorted(within or ()))
     if (
-        program.kind == "job"
-        and commands.kind_of(program.start) is None
-        and any(shows(LOOPS, text) for text in texts)
+        process.kind == "job"
+        and start_commands.infer_component_kind(process.start) is None
+        and any(has_match(LONG_RUNNING_CODE, text) for text in texts)
     ):
         return "worker"
-    return program.kind
+    return process.kind
 
 
-def _port(program: Program, listen: Listen | None, told: Callable[[], int | None]) -> tuple[int | None, Protocol]:
-    """`told`: where people are told to look, which counts for a program that chooses itself and does not show it."""
-    if not program.listens:
+def _select_port(
+    process: PythonProcess, listener: SocketListener | None, readme_port: Callable[[], int | None]
+) -> tuple[int | None, PortProtocol]:
+    """Select the port. The README's port applies to a script that opens a port which its code doesn't reveal."""
+    if not process.listens:
         return None, "http"
-    usual = SERVER_PORTS.get(program.framework or "", 8000)
-    if port := commands.port_in(program.start):
+    default_port = SERVER_PORTS.get(process.framework or "", 8000)
+    if port := start_commands.parse_port(process.start):
         return port, "http"
-    if program.file_only and not (listen and listen.port):
-        usual = told() or usual
-    if listen and (program.file_only or not (commands.port_variable(program.start) or program.needs)):
-        return listen.port or usual, listen.protocol
-    return usual, "http"
+    if process.binds_in_code and not (listener and listener.port):
+        default_port = readme_port() or default_port
+    if listener and (
+        process.binds_in_code or not (start_commands.parse_port_variable(process.start) or process.command_packages)
+    ):
+        return listener.port or default_port, listener.protocol
+    return default_port, "http"
 
 
-def _given(program: Program, port: int | None, listen: Listen | None) -> dict[str, str]:
-    """Values that make the program listen where we say: on this port, on every address."""
-    given: dict[str, str] = {}
-    variable = commands.port_variable(program.start) or (listen.env if listen else None)
+def _port_env_values(process: PythonProcess, port: int | None, listener: SocketListener | None) -> dict[str, str]:
+    """Return the environment variables that make the service listen on `port` on all interfaces."""
+    env_values: dict[str, str] = {}
+    variable = start_commands.parse_port_variable(process.start) or (listener.env_var if listener else None)
     if port and variable:
-        given[variable] = str(port)
-    if program.framework == "gradio":
-        given["GRADIO_SERVER_NAME"] = "0.0.0.0"
-    return given
+        env_values[variable] = str(port)
+    if process.framework == "gradio":
+        env_values["GRADIO_SERVER_NAME"] = "0.0.0.0"
+    return env_values
 
 
-def _explain(files: Files, program: Program, port: int | None, listen: Listen | None, notes: Notes) -> None:
-    notes.clue("language", "python", program.file, None)
-    notes.clue("start_command", program.start, program.file, program.line, program.confidence)
-    if program.framework:
-        notes.clue("framework", program.framework, program.file, program.line or _import_line(files, program))
-    if port and listen and listen.port == port:
-        notes.clue("ports", port, listen.file, listen.line)
+def _record_evidence(
+    files: RepoFiles,
+    process: PythonProcess,
+    port: int | None,
+    listener: SocketListener | None,
+    evidence: EvidenceCollector,
+) -> None:
+    evidence.add("language", "python", process.file, None)
+    evidence.add("start_command", process.start, process.file, process.line, process.confidence)
+    if process.framework:
+        evidence.add("framework", process.framework, process.file, process.line or _import_line(files, process))
+    if port and listener and listener.port == port:
+        evidence.add("ports", port, listener.file, listener.line)
     elif port:
-        notes.clue("ports", port, program.file, program.line, 0.6 if commands.port_in(program.start) is None else 0.9)
-    if program.file_only and listen and listen.host in LOOPBACK and "GRADIO" not in (listen.env or ""):
-        message = f"listens on {listen.host} only, so nothing outside the container reaches it; 0.0.0.0 would do"
-        notes.warn("loopback", message, listen.file, listen.line)
+        evidence.add(
+            "ports",
+            port,
+            process.file,
+            process.line,
+            0.6 if start_commands.parse_port(process.start) is None else 0.9,
+        )
+    if (
+        process.binds_in_code
+        and listener
+        and listener.host in LOOPBACK_HOSTS
+        and "GRADIO" not in (listener.env_var or "")
+    ):
+        evidence.warn("loopback", format_loopback_warning(listener.host), listener.file, listener.line)
 
 
-def _import_line(files: Files, program: Program) -> int | None:
-    return line_of(files.text(program.file), program.framework or "")
+def _import_line(files: RepoFiles, process: PythonProcess) -> int | None:
+    return find_line(files.text(process.file), process.framework or "")
 
 
-def _build(files: Files, reading: _Reading, program: Program, port: int | None, given: dict[str, str]) -> PythonBuild:
-    project, root = reading.project, reading.root
-    adds = tuple(need for need in program.needs if canonicalize_name(need.split("[")[0]) not in project.dependencies)
-    first = next(iter(commands.words(program.start)), "")
-    by_uv = runs_uv(files, root, program.start)
-    in_package = project.packaged and (first in project.scripts or f"/{program.file}".find("/src/") >= 0)
+def _build_options(
+    files: RepoFiles, scan: _ProjectScan, process: PythonProcess, port: int | None, env_values: dict[str, str]
+) -> PythonBuild:
+    project, root = scan.project, scan.root
+    server_packages = tuple(
+        package
+        for package in process.command_packages
+        if canonicalize_name(package.split("[")[0]) not in project.dependencies
+    )
+    executable = next(iter(start_commands.split_command(process.start)), "")
+    uses_uv = calls_uv_run(files, root, process.start)
+    in_package = project.packaged and (executable in project.scripts or f"/{process.file}".find("/src/") >= 0)
     return PythonBuild(
         version=project.version,
-        start=unwrapped(prepared(files, root, program, reading.modules, project.dependencies)),
+        start=strip_run_wrappers(add_startup_steps(files, root, process, scan.modules, project.dependencies)),
         manager=project.manager,
-        copies=tuple(project.copies),
+        manifests=tuple(project.install_files),
         requirements=project.requirements,
-        wanted=tuple(project.wanted),
-        companions=project.adds,
-        system=packages(files, root),
-        adds=(*adds, "uv") if by_uv else adds,
+        packages=tuple(project.inline_requirements),
+        extra_requirements=project.extra_requirements,
+        system_packages=read_apt_packages(files, root),
+        start_packages=(*server_packages, "uv") if uses_uv else server_packages,
         dependencies=frozenset(project.dependencies),
         vcs=project.vcs,
         install_project=in_package,
-        versioned=project.versioned if in_package or project.member else (),
+        version_variables=project.scm_version_vars if in_package or project.member else (),
         port=port,
-        env=tuple((given | (_UV if by_uv else {})).items()),
+        env=tuple((env_values | (_UV_ENV if uses_uv else {})).items()),
         member=project.member,
-        folder=root.removeprefix(join(project.context, "")) if project.context else ".",
+        directory=root.removeprefix(join_path(project.context, "")) if project.context else ".",
     )
 
 
-_UV = {"UV_PROJECT_ENVIRONMENT": "/venv", "VIRTUAL_ENV": "/venv", "UV_NO_SYNC": "1"}
-"""It takes what is there."""
+_UV_ENV = {"UV_PROJECT_ENVIRONMENT": "/venv", "VIRTUAL_ENV": "/venv", "UV_NO_SYNC": "1"}
+"""Makes `uv run` use the image's virtual environment without syncing it."""

@@ -1,4 +1,4 @@
-"""What a Python project declares: packages, the tool that installs them, the Python version, console scripts."""
+"""Reading of Python manifests: dependencies, package manager, Python version and console scripts."""
 
 import ast
 import configparser
@@ -12,82 +12,113 @@ from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import InvalidSpecifier, SpecifierSet
 from packaging.utils import canonicalize_name
 
-from iarnet.analysis.base import Files
-from iarnet.analysis.ecosystems.manifests import join, line_of, names, read_toml, strings, table, text_at
-from iarnet.analysis.ecosystems.notes import Notes
-from iarnet.analysis.ecosystems.python.companions import companions
-from iarnet.analysis.ecosystems.python.syntax import parse_most
-from iarnet.analysis.ecosystems.python.wheels import last_python
-from iarnet.analysis.ecosystems.spaces import space
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import (
+    find_line,
+    get_mapping,
+    get_string,
+    get_string_list,
+    join_path,
+    list_file_names,
+    read_toml,
+)
+from iarnet.analysis.ecosystems.python.huggingface_spaces import read_space_config
+from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_recovery
+from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins
+from iarnet.analysis.ecosystems.python.wheel_availability import max_python_with_wheels
 
 MANIFESTS = ("pyproject.toml", "requirements.txt", "Pipfile", "setup.py", "setup.cfg", "manage.py")
 VERSIONS = ("3.7", "3.8", "3.9", "3.10", "3.11", "3.12", "3.13", "3.14")
 DEFAULT_VERSION = "3.12"
-LINE_LIMIT, LINES_LIMIT = 2_000, 5_000
+_MAX_LINE_CHARS, _MAX_LINES = 2_000, 5_000
 
 REQUIREMENT_FILES = re.compile(r"requirements.*\.(txt|in)")
-_PREFERRED = ("requirements.txt", "requirements-prod.txt", "requirements/prod.txt", "requirements/production.txt",
-              "requirements/base.txt", "requirements/common.txt", "requirements.in")  # fmt: skip
-_FOR_DEVELOPERS = re.compile(r"[/._-](?:dev|develop|development|tests?|testing|docs?|rtd|lint|ci)(?=[/._-])")
-_FROM_TAGS = {
+_PREFERRED_REQUIREMENTS = (
+    "requirements.txt", "requirements-prod.txt", "requirements/prod.txt", "requirements/production.txt",
+    "requirements/base.txt", "requirements/common.txt", "requirements.in",
+)  # fmt: skip
+_DEV_REQUIREMENTS = re.compile(r"[/._-](?:dev|develop|development|tests?|testing|docs?|rtd|lint|ci)(?=[/._-])")
+_SCM_VERSION_VARIABLES = {
     "setuptools-scm": "SETUPTOOLS_SCM_PRETEND_VERSION", "hatch-vcs": "SETUPTOOLS_SCM_PRETEND_VERSION",
     "flit-scm": "SETUPTOOLS_SCM_PRETEND_VERSION", "pbr": "PBR_VERSION", "pdm-backend": "PDM_BUILD_SCM_VERSION",
     "poetry-dynamic-versioning": "POETRY_DYNAMIC_VERSIONING_BYPASS",
     "uv-dynamic-versioning": "UV_DYNAMIC_VERSIONING_BYPASS",
 }  # fmt: skip
-"""What asks Git for the version of a package, and the variable that tells it where there is no history."""
+"""Build tools that derive the version from Git tags, with the variable that sets it without a Git history."""
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _EGG = re.compile(r"[#&]egg=([A-Za-z0-9._-]+)")
 
 
 @dataclass
 class PythonProject:
-    """`manager` installs from `lock` (and `manifest`); without a lock from `requirements`, a file to hand to pip, or
-    else from `wanted`, requirement strings. `asked`: the lines of files of requirements; `adds`: what
-    these forget. `member`: its name in the workspace whose root is `context`. `versioned`: from `_FROM_TAGS`."""
+    """A Python project as its manifests describe it.
+
+    `manager` installs from `lock`; without a lock file from `requirements`, or else from `inline_requirements`.
+
+    Attributes:
+        requirements: The requirements file to pass to pip.
+        inline_requirements: Requirement strings from other manifests, or inferred from imports.
+        requirement_lines: The lines of the requirements files.
+        extra_requirements: Packages and version caps that the manifests omit.
+        packaged: The project itself is an installable package.
+        has_manifest: Any manifest exists.
+        install_files: The files that installing needs.
+        vcs: A dependency is installed from Git.
+        scm_version_vars: The variables that replace a version derived from Git tags.
+        context: The root of the uv workspace, in which the project has the name `member`.
+    """
 
     manager: str = "pip"
     version: str = DEFAULT_VERSION
     lock: str | None = None
     requirements: str | None = None
-    wanted: list[str] = field(default_factory=list)
-    asked: list[str] = field(default_factory=list)
-    adds: tuple[str, ...] = ()
+    inline_requirements: list[str] = field(default_factory=list)
+    requirement_lines: list[str] = field(default_factory=list)
+    extra_requirements: tuple[str, ...] = ()
     dependencies: set[str] = field(default_factory=set)
     scripts: dict[str, str] = field(default_factory=dict)
     packaged: bool = False
-    declared: bool = False
-    copies: list[str] = field(default_factory=list)
+    has_manifest: bool = False
+    install_files: list[str] = field(default_factory=list)
     vcs: bool = False
-    versioned: tuple[str, ...] = ()
+    scm_version_vars: tuple[str, ...] = ()
     context: str | None = None
     member: str | None = None
 
 
-def read_project(files: Files, root: str, notes: Notes) -> PythonProject:
-    """Everything that the manifests of `root` say; `declared` is false when there is none."""
-    project, present = PythonProject(), names(files, root)
-    document = read_toml(files, join(root, "pyproject.toml"), own=True)
-    project.declared = bool(present & set(MANIFESTS)) or any(REQUIREMENT_FILES.fullmatch(name) for name in present)
+def read_python_project(files: RepoFiles, root: str, evidence: EvidenceCollector) -> PythonProject:
+    """Read all manifests in `root`; `has_manifest` is false if there are none.
+
+    Raises:
+        InvalidComponent: `pyproject.toml` or the Pipfile is invalid.
+    """
+    project, file_names = PythonProject(), list_file_names(files, root)
+    document = read_toml(files, join_path(root, "pyproject.toml"), strict=True)
+    project.has_manifest = bool(file_names & set(MANIFESTS)) or any(
+        REQUIREMENT_FILES.fullmatch(name) for name in file_names
+    )
     _read_pyproject(document, project)
-    _read_pipfile(read_toml(files, join(root, "Pipfile"), own=True), project)
+    _read_pipfile(read_toml(files, join_path(root, "Pipfile"), strict=True), project)
     installed = _read_setup(files, root, project)
-    _read_requirements(files, root, project, notes)
-    project.wanted += [] if project.requirements else installed
-    _choose_manager(document, present, project)
-    _join_workspace(files, root, document, project)
-    shown = space(files, root)
-    given = [shown.requirement] if shown and shown.sdk not in project.dependencies else []
-    project.dependencies |= {name for line in given for name in requirement_names(line)}
-    lines = [*project.asked, *project.wanted, *given] if project.lock is None else []
-    last, project.adds = last_python(lines), (*given, *companions(lines))
-    project.version = _version(files, root, document, notes, f"3.{last}" if last else DEFAULT_VERSION)
+    _read_requirements(files, root, project, evidence)
+    project.inline_requirements += [] if project.requirements else installed
+    _set_package_manager(document, file_names, project)
+    _apply_uv_workspace(files, root, document, project)
+    space = read_space_config(files, root)
+    implicit = [space.requirement] if space and space.sdk not in project.dependencies else []
+    project.dependencies |= {name for line in implicit for name in parse_requirement_names(line)}
+    lines = [*project.requirement_lines, *project.inline_requirements, *implicit] if project.lock is None else []
+    last, project.extra_requirements = max_python_with_wheels(lines), (*implicit, *version_caps_from_pins(lines))
+    project.version = _python_version(files, root, document, evidence, f"3.{last}" if last else DEFAULT_VERSION)
     return project
 
 
-def requirement_names(line: str) -> set[str]:
-    """The normalised name in one line of a requirements file, also with each extra (`celery[redis]`); empty for
-    options, comments and paths."""
+def parse_requirement_names(line: str) -> set[str]:
+    """Return the normalized name in a requirement line, also with each extra (`celery[redis]`).
+
+    The set is empty for options, comments and paths.
+    """
     text = re.sub(r"(^|\s)#.*", "", line).split(" --hash")[0].strip().rstrip("\\").strip()
     if egg := _EGG.search(text):
         return {canonicalize_name(egg[1])}
@@ -102,46 +133,48 @@ def requirement_names(line: str) -> set[str]:
     return {name, *(f"{name}[{extra}]" for extra in requirement.extras)}
 
 
-def _read_requirements(files: Files, root: str, project: PythonProject, notes: Notes) -> None:
-    """Where other manifests say what the program needs, files for its developers don't count."""
-    present = files.ending((".txt", ".in"), root, 2)
+def _read_requirements(files: RepoFiles, root: str, project: PythonProject, evidence: EvidenceCollector) -> None:
+    """Read the main requirements file. Development files are ignored if another manifest has dependencies."""
+    present = files.find_by_suffix((".txt", ".in"), root, 2)
     local = [path if root == "." else path[len(root) + 1 :] for path in present]
-    chosen = next((name for name in _PREFERRED if name in local), None)
+    selected = next((name for name in _PREFERRED_REQUIREMENTS if name in local), None)
     others = [name for name in sorted(local) if REQUIREMENT_FILES.fullmatch(name)]
     if project.dependencies:
-        others = [name for name in others if not _FOR_DEVELOPERS.search(name)]
-    chosen = chosen or next(iter(others), None)
-    if chosen is None:
+        others = [name for name in others if not _DEV_REQUIREMENTS.search(name)]
+    selected = selected or next(iter(others), None)
+    if selected is None:
         return
-    project.requirements, project.copies = chosen, []
-    _follow(files, root, chosen, project, notes)
+    project.requirements, project.install_files = selected, []
+    _read_requirements_file(files, root, selected, project, evidence)
 
 
-def _follow(files: Files, root: str, name: str, project: PythonProject, notes: Notes) -> None:
-    """Read one requirements file and those it includes, each once and none outside of `root`."""
-    if name in project.copies or len(project.copies) > 30:
+def _read_requirements_file(
+    files: RepoFiles, root: str, name: str, project: PythonProject, evidence: EvidenceCollector
+) -> None:
+    """Read a requirements file and its includes, each once and none outside `root`."""
+    if name in project.install_files or len(project.install_files) > 30:
         return
-    text = files.text(join(root, name))
+    text = files.text(join_path(root, name))
     if text is None:
-        notes.warn("missing-file", f"{name} is included but is not there", join(root, name))
+        evidence.warn("missing-file", f"The included requirements file {name} does not exist.", join_path(root, name))
         return
-    project.copies.append(name)
-    for number, line in enumerate(text.splitlines()[:LINES_LIMIT], start=1):
-        if len(line) > LINE_LIMIT:
+    project.install_files.append(name)
+    for number, line in enumerate(text.splitlines()[:_MAX_LINES], start=1):
+        if len(line) > _MAX_LINE_CHARS:
             continue
         project.vcs = project.vcs or "git+" in line
         included = re.match(r"\s*(?:-r|-c|--requirement|--constraint)[ =]\s*(\S+)", line)
-        if included and (path := _beside(name, included[1])):
-            _follow(files, root, path, project, notes)
-        elif packages := requirement_names(line):
-            project.asked.append(line)
+        if included and (path := _resolve_include(name, included[1])):
+            _read_requirements_file(files, root, path, project, evidence)
+        elif packages := parse_requirement_names(line):
+            project.requirement_lines.append(line)
             project.dependencies |= packages
-            notes.clue("dependencies", min(packages, key=len), join(root, name), number)
+            evidence.add("dependencies", min(packages, key=len), join_path(root, name), number)
 
 
-def _beside(name: str, other: str) -> str | None:
-    folder = name.rpartition("/")[0]
-    parts: list[str] = folder.split("/") if folder else []
+def _resolve_include(name: str, other: str) -> str | None:
+    directory = name.rpartition("/")[0]
+    parts: list[str] = directory.split("/") if directory else []
     for part in other.split("/"):
         if part == "..":
             if not parts:
@@ -153,35 +186,39 @@ def _beside(name: str, other: str) -> str | None:
 
 
 def _read_pyproject(document: dict[str, Any], project: PythonProject) -> None:
-    wanted = strings(table(document, "project").get("dependencies"))
-    poetry = table(document, "tool", "poetry")
-    project.wanted += wanted
-    project.dependencies |= {name for line in wanted for name in requirement_names(line)}
+    requirements = get_string_list(get_mapping(document, "project").get("dependencies"))
+    poetry = get_mapping(document, "tool", "poetry")
+    project.inline_requirements += requirements
+    project.dependencies |= {name for line in requirements for name in parse_requirement_names(line)}
     project.dependencies |= {
-        canonicalize_name(str(n)) for n in table(poetry, "dependencies") if str(n).lower() != "python"
+        canonicalize_name(str(n)) for n in get_mapping(poetry, "dependencies") if str(n).lower() != "python"
     }
-    scripts = table(document, "project", "scripts") | table(poetry, "scripts")
+    scripts = get_mapping(document, "project", "scripts") | get_mapping(poetry, "scripts")
     project.scripts = {name: target for name, target in scripts.items() if isinstance(target, str)}
-    not_a_package = poetry.get("package-mode") is False or table(document, "tool", "uv").get("package") is False
+    not_a_package = poetry.get("package-mode") is False or get_mapping(document, "tool", "uv").get("package") is False
     project.packaged = "build-system" in document and not not_a_package
     builders = {
-        name for line in strings(table(document, "build-system").get("requires")) for name in requirement_names(line)
+        name
+        for line in get_string_list(get_mapping(document, "build-system").get("requires"))
+        for name in parse_requirement_names(line)
     }
-    project.versioned = tuple(sorted({_FROM_TAGS[name] for name in builders & _FROM_TAGS.keys()}))
-    project.vcs = project.vcs or any("git+" in line for line in wanted)
+    project.scm_version_vars = tuple(
+        sorted({_SCM_VERSION_VARIABLES[name] for name in builders & _SCM_VERSION_VARIABLES.keys()})
+    )
+    project.vcs = project.vcs or any("git+" in line for line in requirements)
 
 
 def _read_pipfile(document: dict[str, Any], project: PythonProject) -> None:
-    for name, constraint in table(document, "packages").items():
+    for name, constraint in get_mapping(document, "packages").items():
         project.dependencies.add(canonicalize_name(name))
-        version = constraint if isinstance(constraint, str) else text_at(constraint, "version") or "*"
-        project.wanted.append(name + ("" if version == "*" else version))
+        version = constraint if isinstance(constraint, str) else get_string(constraint, "version") or "*"
+        project.inline_requirements.append(name + ("" if version == "*" else version))
 
 
-def _read_setup(files: Files, root: str, project: PythonProject) -> list[str]:
-    lines = _setup_cfg(files.text(join(root, "setup.cfg"))) + _setup_py(files.text(join(root, "setup.py")))
-    project.dependencies |= {name for line in lines for name in requirement_names(line)}
-    project.packaged = project.packaged or files.exists(join(root, "setup.py"))
+def _read_setup(files: RepoFiles, root: str, project: PythonProject) -> list[str]:
+    lines = _setup_cfg(files.text(join_path(root, "setup.cfg"))) + _setup_py(files.text(join_path(root, "setup.py")))
+    project.dependencies |= {name for line in lines for name in parse_requirement_names(line)}
+    project.packaged = project.packaged or files.exists(join_path(root, "setup.py"))
     return lines
 
 
@@ -197,7 +234,7 @@ def _setup_cfg(text: str | None) -> list[str]:
 
 def _setup_py(text: str | None) -> list[str]:
     try:
-        tree, _ = parse_most(text or "")
+        tree, _ = parse_with_recovery(text or "")
     except (ValueError, RecursionError, MemoryError):
         return []
     lists = [
@@ -211,78 +248,87 @@ def _setup_py(text: str | None) -> list[str]:
     return [item.value for item in items if isinstance(item, ast.Constant) and isinstance(item.value, str)]
 
 
-def _choose_manager(document: dict[str, Any], present: frozenset[str], project: PythonProject) -> None:
-    """A lock file decides; without one poetry alone has constraints that pip can't read."""
+def _set_package_manager(document: dict[str, Any], file_names: frozenset[str], project: PythonProject) -> None:
+    """Set the package manager from the lock file; without one, only Poetry has constraints that pip can't read."""
     for manager, lock, manifest in (
         ("uv", "uv.lock", "pyproject.toml"),
         ("poetry", "poetry.lock", "pyproject.toml"),
         ("pdm", "pdm.lock", "pyproject.toml"),
         ("pipenv", "Pipfile.lock", "Pipfile"),
     ):
-        if {lock, manifest} <= present:
-            project.manager, project.lock, project.copies = manager, lock, [manifest, lock]
+        if {lock, manifest} <= file_names:
+            project.manager, project.lock, project.install_files = manager, lock, [manifest, lock]
             return
-    if project.requirements is None and table(document, "tool", "poetry", "dependencies"):
-        project.manager, project.copies = "poetry", ["pyproject.toml"]
+    if project.requirements is None and get_mapping(document, "tool", "poetry", "dependencies"):
+        project.manager, project.install_files = "poetry", ["pyproject.toml"]
 
 
-def _join_workspace(files: Files, root: str, document: dict[str, Any], project: PythonProject) -> None:
-    """A member of uv's workspace is installed from the root of that, where the lock is."""
-    name, folder = text_at(document, "project", "name"), root
-    while name and folder not in ("", "."):
-        folder = dirname(folder) or "."
-        if files.exists(join(folder, "uv.lock")):
-            above = read_toml(files, join(folder, "pyproject.toml"))
-            inside = root.removeprefix(join(folder, "")) if folder != "." else root
-            members = strings(table(above, "tool", "uv", "workspace").get("members"))
+def _apply_uv_workspace(files: RepoFiles, root: str, document: dict[str, Any], project: PythonProject) -> None:
+    """Make a member of a uv workspace install from the workspace root, which has the lock file."""
+    name, directory = get_string(document, "project", "name"), root
+    while name and directory not in ("", "."):
+        directory = dirname(directory) or "."
+        if files.exists(join_path(directory, "uv.lock")):
+            workspace = read_toml(files, join_path(directory, "pyproject.toml"))
+            inside = root.removeprefix(join_path(directory, "")) if directory != "." else root
+            members = get_string_list(get_mapping(workspace, "tool", "uv", "workspace").get("members"))
             if any(fnmatchcase(inside, pattern) for pattern in members):
-                project.manager, project.copies = "uv", []
-                project.context, project.member = folder, name
+                project.manager, project.install_files = "uv", []
+                project.context, project.member = directory, name
             return
 
 
-def _version(files: Files, root: str, document: dict[str, Any], notes: Notes, usual: str) -> str:
-    """The Python that is asked for, or the nearest that there is an image of; `usual` where others do, too."""
-    for name, wish in _wishes(files, root, document, notes):
-        if version := _nearest(wish, usual):
-            path = join(root, name)
-            notes.clue("version", version, path, line_of(files.text(path), wish.split("\n")[0]))
-            if re.fullmatch(r"3\.\d+", wish) and wish != version:
-                notes.warn("version", f"Python {wish} has no image here; {version} is used", path)
+def _python_version(
+    files: RepoFiles, root: str, document: dict[str, Any], evidence: EvidenceCollector, default: str
+) -> str:
+    """Return the supported Python version closest to the requested one; `default` if the constraint allows it."""
+    for name, requested in _requested_versions(files, root, document, evidence):
+        if version := _nearest_version(requested, default):
+            path = join_path(root, name)
+            evidence.add("version", version, path, find_line(files.text(path), requested.split("\n")[0]))
+            if re.fullmatch(r"3\.\d+", requested) and requested != version:
+                evidence.warn(
+                    "version",
+                    f"No base image is available for Python {requested}. Using Python {version} instead.",
+                    path,
+                )
             return version
-    return usual
+    return default
 
 
-def _wishes(files: Files, root: str, document: dict[str, Any], notes: Notes) -> list[tuple[str, str]]:
-    pipfile, shown = read_toml(files, join(root, "Pipfile")), space(files, root)
+def _requested_versions(
+    files: RepoFiles, root: str, document: dict[str, Any], evidence: EvidenceCollector
+) -> list[tuple[str, str]]:
+    pipfile, space = read_toml(files, join_path(root, "Pipfile")), read_space_config(files, root)
     found = [
-        (".python-version", _exact(files.text(join(root, ".python-version")))),
-        ("runtime.txt", _exact(files.text(join(root, "runtime.txt")))),
+        (".python-version", _extract_version(files.text(join_path(root, ".python-version")))),
+        ("runtime.txt", _extract_version(files.text(join_path(root, "runtime.txt")))),
         (
             "Pipfile",
-            text_at(pipfile, "requires", "python_full_version") or text_at(pipfile, "requires", "python_version"),
+            get_string(pipfile, "requires", "python_full_version")
+            or get_string(pipfile, "requires", "python_version"),
         ),
-        ("README.md", shown.python if shown else None),
-        ("pyproject.toml", text_at(document, "project", "requires-python")),
-        ("pyproject.toml", text_at(document, "tool", "poetry", "dependencies", "python")),
+        ("README.md", space.python if space else None),
+        ("pyproject.toml", get_string(document, "project", "requires-python")),
+        ("pyproject.toml", get_string(document, "tool", "poetry", "dependencies", "python")),
     ]
-    return [(name, wish) for name, wish in found if wish]
+    return [(name, requested) for name, requested in found if requested]
 
 
-def _exact(text: str | None) -> str | None:
+def _extract_version(text: str | None) -> str | None:
     found = re.search(r"3\.\d+", text or "")
     return found[0] if found else None
 
 
-def _nearest(wish: str, usual: str) -> str | None:
-    if exact := re.fullmatch(r"(3\.\d{1,2})(\.\d+)?", wish.strip()):
+def _nearest_version(requested: str, default: str) -> str | None:
+    if exact := re.fullmatch(r"(3\.\d{1,2})(\.\d+)?", requested.strip()):
         minor = int(exact[1].split(".")[1])
         return min(VERSIONS, key=lambda v: abs(int(v.split(".")[1]) - minor))
     try:
-        allowed = SpecifierSet(re.sub(r"[\^~](?=\d)", ">=", wish))  # poetry's caret and tilde have a lower end, too
+        allowed = SpecifierSet(re.sub(r"[\^~](?=\d)", ">=", requested))  # Poetry's `^` and `~` are lower bounds too.
     except InvalidSpecifier:
         return None
-    fitting = [v for v in VERSIONS if allowed.contains(f"{v}.99") or allowed.contains(v)]
-    if not fitting or usual in fitting:
-        return usual if fitting else None
-    return fitting[-1] if fitting[-1] < DEFAULT_VERSION or len(fitting[-1]) < 4 else fitting[0]
+    compatible = [v for v in VERSIONS if allowed.contains(f"{v}.99") or allowed.contains(v)]
+    if not compatible or default in compatible:
+        return default if compatible else None
+    return compatible[-1] if compatible[-1] < DEFAULT_VERSION or len(compatible[-1]) < 4 else compatible[0]

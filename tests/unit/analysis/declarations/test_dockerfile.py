@@ -1,13 +1,15 @@
+"""Discovery of Dockerfiles and evaluation of their stages."""
+
 import pytest
 
-from iarnet.analysis.declarations.dockerfile import Dockerfile, context_of
-from iarnet.analysis.declarations.stages import read_facts
-from iarnet.analysis.files import TreeFiles
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.declarations.dockerfile.reader import DockerfileReader, infer_build_context
+from iarnet.analysis.declarations.dockerfile.stages import read_dockerfile_facts
+from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.repo_files import TreeFiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck, Port
 
-MULTI = """ARG PORT=9000
+MULTI_STAGE = """ARG PORT=9000
 FROM node:20 AS build
 EXPOSE 1
 RUN make
@@ -21,57 +23,62 @@ CMD ["serve", "now"]
 """
 
 
-def files(**content: str) -> TreeFiles:
+def repo_files(**content: str) -> TreeFiles:
     return TreeFiles(MemoryTree({name.replace("__", "/"): text for name, text in content.items()}))
 
 
-def test_the_last_stage_counts() -> None:
-    facts, clues = read_facts(files(Dockerfile=MULTI), "Dockerfile")
+def test_reads_last_stage() -> None:
+    facts, evidence = read_dockerfile_facts(repo_files(Dockerfile=MULTI_STAGE), "Dockerfile")
     assert facts == {
         "ports": (Port(port=80), Port(port=53, protocol="udp")),
         "user": "app",
         "health": HealthCheck(type="command", command=("curl", "-f", "localhost"), interval_s=3, retries=9),
         "start_command": "/start serve now",
     }
-    assert {clue.field: clue.line for clue in clues} == {"ports": 7, "user": 8, "health": 9, "start_command": 11}
+    assert {entry.field: entry.line for entry in evidence} == {
+        "ports": 7,
+        "user": 8,
+        "health": 9,
+        "start_command": 11,
+    }
 
 
-def test_who_starts_a_program_may_have_what_it_was_given() -> None:
-    """Root has it anyway."""
+def test_non_root_user_gets_setcap_capabilities() -> None:
+    """Root already has the capability."""
     text = "FROM a\nRUN apk add libcap && setcap 'cap_net_bind_service,cap_net_admin=+ep' /bin/a\n"
-    assert "capabilities" not in read_facts(files(Dockerfile=text), "Dockerfile")[0]
-    facts, _ = read_facts(files(Dockerfile=f"{text}USER 1000:1000\n"), "Dockerfile")
+    assert "capabilities" not in read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile")[0]
+    facts, _ = read_dockerfile_facts(repo_files(Dockerfile=f"{text}USER 1000:1000\n"), "Dockerfile")
     assert facts["capabilities"] == ("NET_BIND_SERVICE",)
 
 
 def test_a_target_names_its_stage_and_stages_inherit() -> None:
     text = "FROM a AS base\nEXPOSE 80\nFROM base AS web\nCMD x\nFROM base AS other\nEXPOSE 90\n"
-    assert read_facts(files(Dockerfile=text), "Dockerfile", "web")[0] == {
+    assert read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile", "web")[0] == {
         "ports": (Port(port=80),),
         "start_command": "x",
     }
     with pytest.raises(InvalidComponent, match="no stage 'nope'"):
-        read_facts(files(Dockerfile=text), "Dockerfile", "nope")
+        read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile", "nope")
 
 
 @pytest.mark.parametrize("text", ["", "\\", "RUN x\n", "FROM a\nENV A\n", "FROM a\nRUN <<E\nx\n"])
-def test_a_broken_one_is_refused_where_it_is_meant_and_told_where_it_is_found(text: str) -> None:
-    with pytest.raises(InvalidComponent) as refused:
-        read_facts(files(Dockerfile=text), "Dockerfile")
-    assert refused.value.where == "Dockerfile:1"
+def test_invalid_dockerfile_fails_at_root_and_warns_elsewhere(text: str) -> None:
+    with pytest.raises(InvalidComponent) as raised:
+        read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile")
+    assert raised.value.where == "Dockerfile:1"
     with pytest.raises(InvalidComponent):
-        Dockerfile().read(files(Dockerfile=text))
-    structure = Dockerfile().read(files(a__Dockerfile=text, b__Dockerfile="FROM x"))
-    assert structure is not None
-    assert [c.name for c in structure.components] == ["b"]
-    assert [(w.code, w.file) for w in structure.warnings] == [("broken-dockerfile", "a/Dockerfile")]
+        DockerfileReader().read(repo_files(Dockerfile=text))
+    declaration = DockerfileReader().read(repo_files(a__Dockerfile=text, b__Dockerfile="FROM x"))
+    assert declaration is not None
+    assert [c.name for c in declaration.components] == ["b"]
+    assert [(w.code, w.file) for w in declaration.warnings] == [("broken-dockerfile", "a/Dockerfile")]
 
 
 def test_a_context_is_where_the_copied_files_are() -> None:
     tree = MemoryTree({"api/Dockerfile": "FROM a\nCOPY api/main.py /\n", "api/main.py": ""})
-    assert context_of(TreeFiles(tree), "api/Dockerfile") == "."
+    assert infer_build_context(TreeFiles(tree), "api/Dockerfile") == "."
     tree = MemoryTree({"api/Dockerfile": "FROM a\nCOPY main.py /\n", "api/main.py": "", "main.py": ""})
-    assert context_of(TreeFiles(tree), "api/Dockerfile") == "api"
+    assert infer_build_context(TreeFiles(tree), "api/Dockerfile") == "api"
 
 
 def test_variants_are_components_and_development_ones_are_not() -> None:
@@ -85,9 +92,9 @@ def test_variants_are_components_and_development_ones_are_not() -> None:
             "docker/Dockerfile": "FROM a\n",
         }
     )
-    structure = Dockerfile().read(TreeFiles(tree))
-    assert structure is not None
-    assert [(c.name, c.root) for c in structure.components] == [
+    declaration = DockerfileReader().read(TreeFiles(tree))
+    assert declaration is not None
+    assert [(c.name, c.root) for c in declaration.components] == [
         ("api", "a"),
         ("worker", "a"),
         ("b", "b"),
@@ -107,13 +114,13 @@ def test_variants_are_components_and_development_ones_are_not() -> None:
         ("FROM node:20 AS build\nFROM tomcat:10\n", [8080]),
     ],
 )
-def test_ports_that_nobody_exposes(text: str, ports: list[int]) -> None:
-    facts, _ = read_facts(TreeFiles(MemoryTree({"Dockerfile": text})), "Dockerfile")
+def test_infers_ports_without_expose(text: str, ports: list[int]) -> None:
+    facts, _ = read_dockerfile_facts(TreeFiles(MemoryTree({"Dockerfile": text})), "Dockerfile")
     assert [port.port for port in facts.get("ports", ())] == ports
 
 
 @pytest.mark.parametrize(
-    ("text", "kept"),
+    ("text", "expected"),
     [
         ('WORKDIR /srv\nCOPY . .\nVOLUME ["/srv/uploads", "/var/lib/shop"]', ["/srv/uploads", "/var/lib/shop"]),
         ("ENV HELD=/kept\nVOLUME $HELD\nVOLUME /tmp /other/kept", ["/kept", "/other/kept"]),
@@ -122,18 +129,36 @@ def test_ports_that_nobody_exposes(text: str, ports: list[int]) -> None:
         ("VOLUME /data\nCOPY shop.conf /data/shop.conf", ["/data"]),
     ],
 )
-def test_what_a_program_keeps_is_a_volume_and_what_comes_with_the_image_is_none(text: str, kept: list[str]) -> None:
-    facts, _ = read_facts(files(Dockerfile=f"FROM scratch\n{text}\n"), "Dockerfile")
+def test_keeps_volumes_unless_image_populates_them(text: str, expected: list[str]) -> None:
+    facts, _ = read_dockerfile_facts(repo_files(Dockerfile=f"FROM scratch\n{text}\n"), "Dockerfile")
     volumes = facts.get("volumes", ())
-    assert [volume.path for volume in volumes] == kept
-    assert len({volume.name for volume in volumes}) == len(kept)
+    assert [volume.path for volume in volumes] == expected
+    assert len({volume.name for volume in volumes}) == len(expected)
 
 
-def test_who_has_one_for_production_develops_with_the_other() -> None:
-    serves = "FROM node\nEXPOSE 80\nCMD x\n"
-    found = Dockerfile().read(files(api__Dockerfile="FROM node\nCMD watch\n", **{"api__Dockerfile.prod": serves}))
+@pytest.mark.parametrize(
+    ("command", "context"),
+    [("turbo prune api --docker", "."), ("pnpm --filter api build", "."), ("npm run build", "apps/api")],
+)
+def test_workspace_tools_need_workspace_root_as_context(command: str, context: str) -> None:
+    tree = {
+        "package.json": "{}",
+        "turbo.json": "{}",
+        "apps/api/package.json": "{}",
+        "apps/api/Dockerfile": f"FROM node\nCOPY . .\nRUN {command}\nCMD node dist\n",
+    }
+    assert infer_build_context(TreeFiles(MemoryTree(tree)), "apps/api/Dockerfile") == context
+
+
+def test_prefers_production_variant_that_exposes_a_port() -> None:
+    server = "FROM node\nEXPOSE 80\nCMD x\n"
+    found = DockerfileReader().read(
+        repo_files(api__Dockerfile="FROM node\nCMD watch\n", **{"api__Dockerfile.prod": server})
+    )
     assert found is not None
     assert [(c.name, c.facts["build"].dockerfile) for c in found.components] == [("api", "api/Dockerfile.prod")]
-    packs = Dockerfile().read(files(api__Dockerfile=serves, **{"api__Dockerfile.prod": "FROM node\nCMD copy\n"}))
-    assert packs is not None
-    assert packs.components[0].facts["build"].dockerfile == "api/Dockerfile"
+    without_port = DockerfileReader().read(
+        repo_files(api__Dockerfile=server, **{"api__Dockerfile.prod": "FROM node\nCMD copy\n"})
+    )
+    assert without_port is not None
+    assert without_port.components[0].facts["build"].dockerfile == "api/Dockerfile"

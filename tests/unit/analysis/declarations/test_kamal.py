@@ -1,7 +1,9 @@
+"""Reading of Kamal's `config/deploy.yml`."""
+
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.models.component import Component
 
 RAILS = {
@@ -23,13 +25,13 @@ volumes:
 }
 
 
-def only(files: dict[str, str]) -> Component:
+def only_component(files: dict[str, str]) -> Component:
     (component,) = analyze(MemoryTree(files)).components
     return component
 
 
-def test_a_new_rails_application_keeps_its_data_and_does_its_jobs() -> None:
-    component = only(RAILS)
+def test_reads_volumes_and_clear_variables() -> None:
+    component = only_component(RAILS)
     assert [(volume.name, volume.path) for volume in component.volumes] == [("shop-storage", "/rails/storage")]
     assert {variable.name: variable.value for variable in component.env}["SOLID_QUEUE_IN_PUMA"] == "true"
 
@@ -37,5 +39,5 @@ def test_a_new_rails_application_keeps_its_data_and_does_its_jobs() -> None:
 @pytest.mark.parametrize(
     "text", ["- hosts: all\n", "service: a\nimage: <%= x\n  :", "service: a\nimage: b\nvolumes: {a: b}\n", "{", "\0"]
 )
-def test_what_is_not_kamals_says_nothing(text: str) -> None:
-    assert only({**RAILS, "config/deploy.yml": text}).volumes == ()
+def test_ignores_foreign_or_invalid_deploy_file(text: str) -> None:
+    assert only_component({**RAILS, "config/deploy.yml": text}).volumes == ()

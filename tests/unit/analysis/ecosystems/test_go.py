@@ -1,19 +1,19 @@
 import pytest
 
-from iarnet.analysis.ecosystems.go.detector import Go
-from tests.unit.analysis.ecosystems.recognising import (
-    ask,
-    clue,
-    codes,
-    found,
-    given,
-    optional,
-    package,
-    port,
-    required,
+from iarnet.analysis.ecosystems.go.detector import GoDetector
+from tests.unit.analysis.ecosystems.detection import (
+    detect,
+    env_values,
+    evidence_for,
+    first_port,
+    optional_env,
+    package_json,
+    required_env,
+    try_detect,
+    warning_codes,
 )
 
-G = Go()
+DETECTOR = GoDetector()
 MODULE = """module example.org/shop
 
 go 1.23
@@ -28,28 +28,28 @@ require github.com/redis/go-redis/v9 v9.1.0
 """
 
 
-def program(body: str, *imports: str) -> str:
+def main_source(body: str, *imports: str) -> str:
     lines = "".join(f'\t"{name}"\n' for name in imports)
     return f"package main\n\nimport (\n{lines})\n\nfunc main() {{\n\t{body}\n}}\n"
 
 
 def module(body: str, *imports: str, **more: str) -> dict[str, str]:
-    return {"go.mod": MODULE, "go.sum": "", "main.go": program(body, *imports), **more}
+    return {"go.mod": MODULE, "go.sum": "", "main.go": main_source(body, *imports), **more}
 
 
 @pytest.mark.parametrize("files", [{}, {"lib.go": "package lib\n"}, {"a/go.mod": MODULE}])
-def test_folders_of_another_kind(files: dict[str, str]) -> None:
-    assert ask(G, files) is None
+def test_ignores_other_directories(files: dict[str, str]) -> None:
+    assert try_detect(DETECTOR, files) is None
 
 
-def test_sources_without_a_module_are_made_one() -> None:
-    profile = found(G, {"main.go": program("println(1)")})
+def test_loose_sources_get_go_mod_init() -> None:
+    profile = detect(DETECTOR, {"main.go": main_source("println(1)")})
     assert (profile.kind, profile.start_command) == ("job", "./app")
-    assert '"go", "mod", "init"' in (profile.recipe or "")
+    assert '"go", "mod", "init"' in (profile.generated_dockerfile or "")
 
 
 @pytest.mark.parametrize(
-    ("body", "imports", "framework", "opened", "protocol"),
+    ("body", "imports", "framework", "expected_port", "protocol"),
     [
         ('http.ListenAndServe(":8001", nil)', ("net/http",), None, 8001, "http"),
         ("s := http.Server{\n\t\tAddr: \":8002\",\n\t}\n\ts.ListenAndServe()", ("net/http",), None, 8002, "http"),
@@ -67,12 +67,14 @@ def test_sources_without_a_module_are_made_one() -> None:
         ('http.ListenAndServe(os.Getenv("ADDR"), nil)', ("os",), None, 8080, "http"),
     ],
 )  # fmt: skip
-def test_servers(body: str, imports: tuple[str, ...], framework: str | None, opened: int, protocol: str) -> None:
-    profile = found(G, module(body, *imports))
-    assert (profile.framework, profile.kind, port(profile)) == (framework, "api", opened)
+def test_servers(
+    body: str, imports: tuple[str, ...], framework: str | None, expected_port: int, protocol: str
+) -> None:
+    profile = detect(DETECTOR, module(body, *imports))
+    assert (profile.framework, profile.kind, first_port(profile)) == (framework, "api", expected_port)
     assert profile.ports[0].protocol == protocol
     assert profile.start_command == "./shop"
-    assert clue(profile, "start_command")[1] == "main.go"
+    assert evidence_for(profile, "start_command")[1] == "main.go"
 
 
 @pytest.mark.parametrize(
@@ -84,18 +86,20 @@ def test_servers(body: str, imports: tuple[str, ...], framework: str | None, ope
         'viper.SetDefault("server.port", 8081)',
     ],
 )
-def test_the_default_of_a_flag_is_the_port(flag: str) -> None:
-    assert port(found(G, module(f"{flag}\nhttp.ListenAndServe(addr, nil)", "net/http"))) == 8081
+def test_flag_default_sets_the_port(flag: str) -> None:
+    assert first_port(detect(DETECTOR, module(f"{flag}\nhttp.ListenAndServe(addr, nil)", "net/http"))) == 8081
 
 
-def test_an_address_is_given_as_one() -> None:
-    assert given(found(G, module('http.ListenAndServe(os.Getenv("LISTEN_ADDR"), nil)', "os"))) == {
+def test_address_variable_gets_a_colon_prefix() -> None:
+    assert env_values(detect(DETECTOR, module('http.ListenAndServe(os.Getenv("LISTEN_ADDR"), nil)', "os"))) == {
         "LISTEN_ADDR": ":8080"
     }
-    assert given(found(G, module('http.ListenAndServe(":"+os.Getenv("PORT"), nil)', "os"))) == {"PORT": "8080"}
+    assert env_values(detect(DETECTOR, module('http.ListenAndServe(":"+os.Getenv("PORT"), nil)', "os"))) == {
+        "PORT": "8080"
+    }
 
 
-def test_settings_that_the_code_reads() -> None:
+def test_detects_environment_variables() -> None:
     body = (
         'a := os.Getenv("PLAIN")\n\tb := getEnv("DEFAULTED", "x")\n\tc := mustGetenv("SURE")\n'
         '\td := os.Getenv("CHECKED")\n\tif d == "" {\n\t\tlog.Fatal("no")\n\t}\n'
@@ -104,50 +108,50 @@ def test_settings_that_the_code_reads() -> None:
     tags = (
         'package main\n\ntype C struct {\n\tA string `env:"TAGGED,required"`\n\tB int `env:"OTHER" default:"y"`\n}\n'
     )
-    profile = found(G, module(body, "os", **{"config.go": tags}))
-    assert required(profile) == {"SURE", "CHECKED", "TAGGED"}
-    assert optional(profile) == {"PLAIN", "DEFAULTED", "LOOKED_UP", "OTHER"}
-    assert clue(profile, "env.OTHER") == ("y", "config.go", 5)
+    profile = detect(DETECTOR, module(body, "os", **{"config.go": tags}))
+    assert required_env(profile) == {"SURE", "CHECKED", "TAGGED"}
+    assert optional_env(profile) == {"PLAIN", "DEFAULTED", "LOOKED_UP", "OTHER"}
+    assert evidence_for(profile, "env.OTHER") == ("y", "config.go", 5)
 
 
-def test_dependencies_without_indirect_ones() -> None:
+def test_excludes_indirect_dependencies() -> None:
     names = {"github.com/gin-gonic/gin", "github.com/lib/pq", "github.com/redis/go-redis/v9"}
-    assert found(G, module("")).dependencies == names
+    assert detect(DETECTOR, module("")).dependencies == names
 
 
-def test_what_is_imported_is_a_dependency_whatever_nobody_tidied_up() -> None:
+def test_includes_imported_dependency_marked_indirect() -> None:
     drivers = "\nrequire gorm.io/driver/mysql v1.5.0 // indirect\nrequire gorm.io/gorm v1.25.0 // indirect\n"
     files = module("", "gorm.io/driver/mysql") | {"go.mod": MODULE + drivers}
-    assert "gorm.io/driver/mysql" in found(G, files).dependencies
-    assert "gorm.io/gorm" not in found(G, files).dependencies
+    assert "gorm.io/driver/mysql" in detect(DETECTOR, files).dependencies
+    assert "gorm.io/gorm" not in detect(DETECTOR, files).dependencies
 
 
-COMMANDS = {
+MULTI_COMMAND_MODULE = {
     "go.mod": MODULE,
-    "cmd/server/main.go": program(
+    "cmd/server/main.go": main_source(
         'http.ListenAndServe(fmt.Sprintf(":%d", cfg.Port), nil)', "example.org/shop/internal/config"
     ),
-    "cmd/consumer/main.go": program('q := os.Getenv("QUEUE_URL")\n\tfor {\n\t}'),
-    "cmd/admincli/main.go": program(""),
-    "cmd/migrate/main.go": program(""),
+    "cmd/consumer/main.go": main_source('q := os.Getenv("QUEUE_URL")\n\tfor {\n\t}'),
+    "cmd/admincli/main.go": main_source(""),
+    "cmd/migrate/main.go": main_source(""),
     "internal/config/config.go": "package config\n\ntype C struct {\n"
     '\tPort int `env:"PORT" envDefault:"8088"`\n\tURL string `env:"DATABASE_URL,required"`\n}\n',
 }
 
 
-def test_several_programs_of_a_module_each_with_its_own_settings() -> None:
-    profile = found(G, COMMANDS)
-    assert (profile.start_command, port(profile), profile.kind) == ("./server", 8088, "api")
-    assert required(profile) == {"DATABASE_URL"}
+def test_each_main_package_has_its_own_environment_variables() -> None:
+    profile = detect(DETECTOR, MULTI_COMMAND_MODULE)
+    assert (profile.start_command, first_port(profile), profile.kind) == ("./server", 8088, "api")
+    assert required_env(profile) == {"DATABASE_URL"}
     assert [(w.start_command, w.kind, w.ports) for w in profile.workers] == [("./consumer", "worker", ())]
-    assert optional(profile.workers[0]) == {"QUEUE_URL"}
-    assert '"./cmd/consumer"' in (profile.workers[0].recipe or "")
+    assert optional_env(profile.workers[0]) == {"QUEUE_URL"}
+    assert '"./cmd/consumer"' in (profile.workers[0].generated_dockerfile or "")
 
 
-def test_a_folder_of_the_module_as_root() -> None:
-    profile = found(G, COMMANDS, "cmd/consumer")
+def test_detects_main_package_in_a_subdirectory() -> None:
+    profile = detect(DETECTOR, MULTI_COMMAND_MODULE, "cmd/consumer")
     assert (profile.root, profile.context, profile.start_command) == ("cmd/consumer", ".", "./consumer")
-    assert ask(G, COMMANDS, "internal/config") is None
+    assert try_detect(DETECTOR, MULTI_COMMAND_MODULE, "internal/config") is None
 
 
 @pytest.mark.parametrize(
@@ -160,11 +164,11 @@ def test_a_folder_of_the_module_as_root() -> None:
         ("/app/server", "./cmd/server", "/app/server", '["/app/server"]'),
     ],
 )
-def test_a_declared_command_finds_its_program(start: str, package: str, binary: str, command: str) -> None:
-    recipe = found(G, COMMANDS, start=start).recipe or ""
-    assert f'"{package}"]' in recipe
-    assert f'["/out/program", "{binary}"]' in recipe
-    assert f"CMD {command}" in recipe
+def test_declared_command_selects_the_main_package(start: str, package: str, binary: str, command: str) -> None:
+    dockerfile = detect(DETECTOR, MULTI_COMMAND_MODULE, start=start).generated_dockerfile or ""
+    assert f'"{package}"]' in dockerfile
+    assert f'["/out/program", "{binary}"]' in dockerfile
+    assert f"CMD {command}" in dockerfile
 
 
 @pytest.mark.parametrize(
@@ -178,19 +182,19 @@ def test_a_declared_command_finds_its_program(start: str, package: str, binary: 
     ],
 )
 def test_health_routes(body: str, path: str | None) -> None:
-    profile = found(G, module(f'{body}\n\thttp.ListenAndServe(":80", nil)'))
+    profile = detect(DETECTOR, module(f'{body}\n\thttp.ListenAndServe(":80", nil)'))
     assert (profile.health.path if profile.health else None) == path
 
 
 def test_kinds() -> None:
-    pages = found(G, module('http.Handle("/", http.FileServer(d))\n\thttp.ListenAndServe(":80", nil)'))
-    loop = found(G, module("for {\n\t}"))
-    once = found(G, module("fmt.Println(1)"))
-    assert [pages.kind, loop.kind, once.kind] == ["web", "worker", "job"]
+    web = detect(DETECTOR, module('http.Handle("/", http.FileServer(d))\n\thttp.ListenAndServe(":80", nil)'))
+    loop = detect(DETECTOR, module("for {\n\t}"))
+    once = detect(DETECTOR, module("fmt.Println(1)"))
+    assert [web.kind, loop.kind, once.kind] == ["web", "worker", "job"]
 
 
-def test_a_server_on_loopback_is_pointed_out() -> None:
-    assert codes(found(G, module('http.ListenAndServe("localhost:8080", nil)'))) == ["loopback"]
+def test_warns_about_loopback_listener() -> None:
+    assert warning_codes(detect(DETECTOR, module('http.ListenAndServe("localhost:8080", nil)'))) == ["loopback"]
 
 
 @pytest.mark.parametrize(
@@ -204,102 +208,122 @@ def test_a_server_on_loopback_is_pointed_out() -> None:
     ],
 )
 def test_versions(directive: str, image: str) -> None:
-    files = {"go.mod": f"module example.org/x\n{directive}\n", "main.go": program("")}
-    assert (found(G, files).recipe or "").startswith(f"FROM golang:{image} AS build\n")
+    files = {"go.mod": f"module example.org/x\n{directive}\n", "main.go": main_source("")}
+    assert (detect(DETECTOR, files).generated_dockerfile or "").startswith(f"FROM golang:{image} AS build\n")
 
 
-def test_recipes_know_sqlite_vendored_modules_and_neighbours() -> None:
+def test_dockerfile_handles_cgo_vendoring_and_replace_directives() -> None:
     sqlite = MODULE + "require github.com/mattn/go-sqlite3 v1.14.0\n"
-    assert "CGO_ENABLED=1" in (found(G, {"go.mod": sqlite, "main.go": program("")}).recipe or "")
+    assert "CGO_ENABLED=1" in (
+        detect(DETECTOR, {"go.mod": sqlite, "main.go": main_source("")}).generated_dockerfile or ""
+    )
     dialect = 'package db\n\nimport _ "github.com/jinzhu/gorm/dialects/sqlite"\n'
-    of_gorm = {"go.mod": MODULE, "db/db.go": dialect, "main.go": program("", "example.org/shop/db")}
-    assert "CGO_ENABLED=1" in (found(G, of_gorm).recipe or "")
-    assert "download" not in (found(G, module("", **{"vendor/modules.txt": ""})).recipe or "")
-    beside = MODULE + "replace example.org/lib => ../lib\n"
-    profile = found(G, {"svc/go.mod": beside, "svc/main.go": program(""), "lib/go.mod": MODULE}, "svc")
+    gorm_files = {"go.mod": MODULE, "db/db.go": dialect, "main.go": main_source("", "example.org/shop/db")}
+    assert "CGO_ENABLED=1" in (detect(DETECTOR, gorm_files).generated_dockerfile or "")
+    assert "download" not in (detect(DETECTOR, module("", **{"vendor/modules.txt": ""})).generated_dockerfile or "")
+    replacing = MODULE + "replace example.org/lib => ../lib\n"
+    profile = detect(DETECTOR, {"svc/go.mod": replacing, "svc/main.go": main_source(""), "lib/go.mod": MODULE}, "svc")
     assert profile.context == "."
-    assert "COPY . /src" in (profile.recipe or "")
+    assert "COPY . /src" in (profile.generated_dockerfile or "")
 
 
-def test_files_that_lie_beside_the_binary() -> None:
-    recipe = found(G, module("", **{"templates/a.html": "x", "config/config.go": "package config\n"})).recipe or ""
-    assert '["templates", "templates"]' in recipe
-    assert '["config", "config"]' not in recipe
+def test_copies_asset_directories() -> None:
+    dockerfile = (
+        detect(
+            DETECTOR, module("", **{"templates/a.html": "x", "config/config.go": "package config\n"})
+        ).generated_dockerfile
+        or ""
+    )
+    assert '["templates", "templates"]' in dockerfile
+    assert '["config", "config"]' not in dockerfile
 
 
-def test_configuration_that_the_code_names_lies_beside_the_binary() -> None:
+def test_copies_config_files_referenced_in_code() -> None:
     body = 'viper.SetConfigName("app")\n\tos.Open("./limits.json")'
     more = {"app.env": "PORT=8000\n", "limits.json": "{}", "other.yaml": "a: 1\n"}
     tags = 'package main\n\ntype C struct {\n\tHost string `mapstructure:"SHOP_HOST"`\n}\n'
-    profile = found(G, module(body, "os", **more, **{"config.go": tags}))
-    assert '["app.env", "app.env"]' in (profile.recipe or "").replace("/src/", "").replace("/app/", "")
-    assert '"limits.json"' in (profile.recipe or "")
-    assert "other.yaml" not in (profile.recipe or "")
-    assert optional(profile) == {"SHOP_HOST"}
+    profile = detect(DETECTOR, module(body, "os", **more, **{"config.go": tags}))
+    assert '["app.env", "app.env"]' in (profile.generated_dockerfile or "").replace("/src/", "").replace("/app/", "")
+    assert '"limits.json"' in (profile.generated_dockerfile or "")
+    assert "other.yaml" not in (profile.generated_dockerfile or "")
+    assert optional_env(profile) == {"SHOP_HOST"}
 
 
-def test_a_library_is_known_and_does_not_run() -> None:
-    assert not found(G, {"go.mod": MODULE, "shop.go": "package shop\n"}).runnable
+def test_library_is_not_runnable() -> None:
+    assert not detect(DETECTOR, {"go.mod": MODULE, "shop.go": "package shop\n"}).runnable
 
 
 @pytest.mark.parametrize("text", ["", "module", "module \x7f\n", "module a b c\nrequire ("])
 def test_broken_manifests(text: str) -> None:
-    assert found(G, {"go.mod": text, "main.go": program("")}).start_command
+    assert detect(DETECTOR, {"go.mod": text, "main.go": main_source("")}).start_command
 
 
-def test_packages_come_in_the_same_order_each_time() -> None:
+def test_packages_are_scanned_in_a_deterministic_order() -> None:
     names = [f"p{number}" for number in range(12)]
     packages = {f"{name}/a.go": f'package {name}\nvar X = os.Getenv("{name.upper()}")\n' for name in names}
-    main = program("", *(f"example.org/shop/{name}" for name in reversed(names)))
-    profile = found(G, {"go.mod": MODULE, "main.go": main, **packages})
-    assert [clue.field for clue in profile.clues if clue.field.startswith("env.")] == sorted(
+    main = main_source("", *(f"example.org/shop/{name}" for name in reversed(names)))
+    profile = detect(DETECTOR, {"go.mod": MODULE, "main.go": main, **packages})
+    assert [clue.field for clue in profile.evidence if clue.field.startswith("env.")] == sorted(
         f"env.{name.upper()}" for name in names
     )
 
 
-def front(output: str = "dist", **scripts: str) -> dict[str, str]:
+def frontend_files(output: str = "dist", **scripts: str) -> dict[str, str]:
     build = {"build": "vite build", **scripts}
     return {
-        "ui/package.json": package(scripts=build, devDependencies={"vite": "6"}),
+        "ui/package.json": package_json(scripts=build, devDependencies={"vite": "6"}),
         "ui/index.html": '<script type="module" src="/src/main.ts"></script>',
         "ui/vite.config.ts": f"export default {{build: {{outDir: '{output}'}}}}",
     }
 
 
-EMBEDS = 'package ui\n\nimport "embed"\n\n//go:embed {}\nvar box embed.FS\n'
-SERVES = module('http.ListenAndServe(":80", nil)', "net/http", "example.org/shop/ui", "example.org/shop/web")
+EMBED_SOURCE = 'package ui\n\nimport "embed"\n\n//go:embed {}\nvar box embed.FS\n'
+SERVER_MODULE = module('http.ListenAndServe(":80", nil)', "net/http", "example.org/shop/ui", "example.org/shop/web")
 
 
 @pytest.mark.parametrize(
-    ("files", "made", "taken"),
+    ("files", "output", "target"),
     [
-        ({"ui/serve.go": EMBEDS.format("build/*"), **front("build")}, "/app/build", "ui/build"),
-        ({"ui/serve.go": EMBEDS.format("all:dist"), **front(), "ui/dist/index.html": "soon"}, "/app/dist", "ui/dist"),
-        ({"web/web.go": EMBEDS.format("site"), **front()}, "/app/dist", "web/site"),
-        ({"web/web.go": EMBEDS.format("site"), **front("../web/site")}, "/web/site", "web/site"),
+        ({"ui/serve.go": EMBED_SOURCE.format("build/*"), **frontend_files("build")}, "/app/build", "ui/build"),
         (
-            {"web/web.go": EMBEDS.format("x site"), **front(release="vite build --outDir=../web/site")},
+            {"ui/serve.go": EMBED_SOURCE.format("all:dist"), **frontend_files(), "ui/dist/index.html": "soon"},
+            "/app/dist",
+            "ui/dist",
+        ),
+        ({"web/web.go": EMBED_SOURCE.format("site"), **frontend_files()}, "/app/dist", "web/site"),
+        ({"web/web.go": EMBED_SOURCE.format("site"), **frontend_files("../web/site")}, "/web/site", "web/site"),
+        (
+            {
+                "web/web.go": EMBED_SOURCE.format("x site"),
+                **frontend_files(release="vite build --outDir=../web/site"),
+            },
             "/web/site",
             "web/site",
         ),
     ],
-    ids=["beside", "a page that stands for it", "copied by hand", "put there", "put there by another script"],
+    ids=[
+        "embedded in place",
+        "placeholder page",
+        "copied by hand",
+        "written to the target",
+        "written by another script",
+    ],
 )
-def test_pages_that_the_program_has_within_it_are_built_before(files: dict[str, str], made: str, taken: str) -> None:
-    profile = found(G, {**SERVES, **files})
-    assert profile.recipe
-    assert "FROM node:22-slim AS pages\n" in profile.recipe
-    assert f'COPY --from=pages ["{made}", "/src/{taken}"]\nRUN --mount=type=cache,' in profile.recipe
-    assert ('"release"]' in profile.recipe) == ("release" in files["ui/package.json"])
-    assert profile.holds == {"ui"}
+def test_builds_embedded_frontend_first(files: dict[str, str], output: str, target: str) -> None:
+    profile = detect(DETECTOR, {**SERVER_MODULE, **files})
+    assert profile.generated_dockerfile
+    assert "FROM node:22-slim AS pages\n" in profile.generated_dockerfile
+    assert f'COPY --from=pages ["{output}", "/src/{target}"]\nRUN --mount=type=cache,' in profile.generated_dockerfile
+    assert ('"release"]' in profile.generated_dockerfile) == ("release" in files["ui/package.json"])
+    assert profile.frontend_dirs == {"ui"}
 
 
-def test_pages_that_are_there_already_or_made_for_others_are_not_built() -> None:
-    there = {"ui/serve.go": EMBEDS.format("dist"), **front(), "ui/dist/assets/x.js": ""}
-    assert "AS pages" not in (found(G, {**SERVES, **there}).recipe or "")
-    assert found(G, {**SERVES, **there}).holds == {"ui"}
-    apart = {"web/web.go": EMBEDS.format("*.sql"), **front()}
-    assert found(G, {**SERVES, **apart}).holds == frozenset()
+def test_skips_committed_or_unrelated_frontend() -> None:
+    committed = {"ui/serve.go": EMBED_SOURCE.format("dist"), **frontend_files(), "ui/dist/assets/x.js": ""}
+    assert "AS pages" not in (detect(DETECTOR, {**SERVER_MODULE, **committed}).generated_dockerfile or "")
+    assert detect(DETECTOR, {**SERVER_MODULE, **committed}).frontend_dirs == {"ui"}
+    unrelated = {"web/web.go": EMBED_SOURCE.format("*.sql"), **frontend_files()}
+    assert detect(DETECTOR, {**SERVER_MODULE, **unrelated}).frontend_dirs == frozenset()
 
 
 COBRA = """package main
@@ -344,44 +368,44 @@ func main() {{
         (URFAVE, "Action: start,", "./shop"),
     ],
 )
-def test_a_program_that_only_tells_how_to_use_it_is_given_the_command_that_serves(
-    code: str, root: str, start: str
-) -> None:
-    assert found(G, {"go.mod": MODULE, "main.go": code.format(root=root)}).start_command == start
+def test_adds_serve_subcommand_if_root_command_only_prints_usage(code: str, root: str, start: str) -> None:
+    assert detect(DETECTOR, {"go.mod": MODULE, "main.go": code.format(root=root)}).start_command == start
 
 
 @pytest.mark.parametrize(
-    ("path", "folder"),
+    ("path", "directory"),
     [
         ("./data/../kept/shop.db", "/app/kept"),
         ("data/shop.sqlite3", "/app/data"),
         ("/var/lib/shop/shop.db?_fk=1", "/var/lib/shop"),
     ],
 )
-def test_a_file_of_sqlite_has_a_folder_to_lie_in(path: str, folder: str) -> None:
-    opened = module(f'sql.Open("sqlite3", "{path}")')
-    assert f"\nRUN mkdir -p {folder} && chown 10001:10001 {folder}\n" in (found(G, opened).recipe or "")
+def test_creates_directory_for_sqlite_file(path: str, directory: str) -> None:
+    files = module(f'sql.Open("sqlite3", "{path}")')
+    assert f"\nRUN mkdir -p {directory} && chown 10001:10001 {directory}\n" in (
+        detect(DETECTOR, files).generated_dockerfile or ""
+    )
 
 
-def test_a_program_made_of_pocketbase_is_told_to_serve_everybody() -> None:
-    profile = found(G, module("pocketbase.New().Start()", "github.com/pocketbase/pocketbase"))
+def test_pocketbase_serves_on_all_interfaces() -> None:
+    profile = detect(DETECTOR, module("pocketbase.New().Start()", "github.com/pocketbase/pocketbase"))
     assert (profile.framework, profile.start_command) == (
         "pocketbase",
         "./shop serve --http=0.0.0.0:8090 --dir=pb_data",
     )
-    assert port(profile) == 8090
+    assert first_port(profile) == 8090
 
 
-def test_a_command_that_serves_is_no_job() -> None:
+def test_declared_serve_subcommand_is_not_a_job() -> None:
     files = module("execute()")
-    assert found(G, files).kind == "job"
-    assert found(G, files, start="/entrypoint shop serve /etc/shop.yaml").kind == "api"
+    assert detect(DETECTOR, files).kind == "job"
+    assert detect(DETECTOR, files, start="/entrypoint shop serve /etc/shop.yaml").kind == "api"
 
 
-def test_a_server_comes_before_what_only_helps_it_and_needs_only_its_own_modules() -> None:
-    serves = program('http.ListenAndServe(":80", nil)', "net/http")
-    helps = program('http.ListenAndServe(":81", nil)', "net/http", "github.com/lib/pq")
-    files = {"go.mod": MODULE, "cmd/agent/main.go": helps, "cmd/hub/main.go": serves, "cmd/cron/main.go": helps}
-    profile = found(G, files)
+def test_server_precedes_workers_and_has_only_its_own_dependencies() -> None:
+    server = main_source('http.ListenAndServe(":80", nil)', "net/http")
+    helper = main_source('http.ListenAndServe(":81", nil)', "net/http", "github.com/lib/pq")
+    files = {"go.mod": MODULE, "cmd/agent/main.go": helper, "cmd/hub/main.go": server, "cmd/cron/main.go": helper}
+    profile = detect(DETECTOR, files)
     assert [profile.start_command, *(worker.start_command for worker in profile.workers)] == ["./hub", "./cron"]
     assert "github.com/lib/pq" not in profile.dependencies

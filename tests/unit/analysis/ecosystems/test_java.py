@@ -1,11 +1,19 @@
 import pytest
 
-from iarnet.analysis.ecosystems.java.detector import Java
-from iarnet.analysis.services import by_driver
+from iarnet.analysis.backing_services import find_services_by_driver
+from iarnet.analysis.ecosystems.java.detector import JavaDetector
 from iarnet.errors import InvalidComponent
-from tests.unit.analysis.ecosystems.recognising import ask, clue, found, given, optional, port, required
+from tests.unit.analysis.ecosystems.detection import (
+    detect,
+    env_values,
+    evidence_for,
+    first_port,
+    optional_env,
+    required_env,
+    try_detect,
+)
 
-J = Java()
+DETECTOR = JavaDetector()
 MAIN = "package shop;\npublic class App {\n  public static void main(String[] args) {%s}\n}\n"
 SOURCE = "src/main/java/shop/App.java"
 RESOURCES = "src/main/resources"
@@ -16,9 +24,9 @@ def pom(*dependencies: str, parent: str = "", plugins: str = "", more: str = "")
         f"<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId></dependency>"
         for group, _, artifact in (d.partition(":") for d in dependencies)
     )
-    above = f"<parent><groupId>{parent}</groupId><artifactId>p</artifactId></parent>" if parent else ""
+    parent_xml = f"<parent><groupId>{parent}</groupId><artifactId>p</artifactId></parent>" if parent else ""
     return (
-        f'<project xmlns="http://maven.apache.org/POM/4.0.0">{above}<artifactId>shop</artifactId>{more}'
+        f'<project xmlns="http://maven.apache.org/POM/4.0.0">{parent_xml}<artifactId>shop</artifactId>{more}'
         f"<dependencies>\n{listed}</dependencies><build><plugins>{plugins}</plugins></build></project>"
     )
 
@@ -31,80 +39,87 @@ SPRING = pom(
 )
 
 
-def test_folders_of_another_kind() -> None:
-    assert ask(J, {SOURCE: MAIN % ""}) is None
+def test_ignores_other_directories() -> None:
+    assert try_detect(DETECTOR, {SOURCE: MAIN % ""}) is None
 
 
 def test_spring_boot() -> None:
-    settings = "server.port=${PORT:8090}\nspring.datasource.url=${DATABASE_URL}\nspring.x=${NAME:shop}\n"
-    profile = found(J, {"pom.xml": SPRING, SOURCE: MAIN % "", f"{RESOURCES}/application.properties": settings})
-    assert (profile.framework, profile.kind, port(profile)) == ("spring-boot", "api", 8090)
+    config = "server.port=${PORT:8090}\nspring.datasource.url=${DATABASE_URL}\nspring.x=${NAME:shop}\n"
+    profile = detect(DETECTOR, {"pom.xml": SPRING, SOURCE: MAIN % "", f"{RESOURCES}/application.properties": config})
+    assert (profile.framework, profile.kind, first_port(profile)) == ("spring-boot", "api", 8090)
     assert profile.start_command == "java -jar app.jar"
-    assert (given(profile), required(profile), optional(profile)) == ({"PORT": "8090"}, {"DATABASE_URL"}, {"NAME"})
+    assert (env_values(profile), required_env(profile), optional_env(profile)) == (
+        {"PORT": "8090"},
+        {"DATABASE_URL"},
+        {"NAME"},
+    )
     assert {"org.postgresql:postgresql", "postgresql"} <= profile.dependencies
-    assert clue(profile, "ports") == ("8090", f"{RESOURCES}/application.properties", 1)
+    assert evidence_for(profile, "ports") == ("8090", f"{RESOURCES}/application.properties", 1)
 
 
-def test_vertx_is_told_the_port_of_its_configuration() -> None:
+def test_vertx_gets_its_port_from_the_config_file() -> None:
     launched = pom("io.vertx:vertx-web", plugins="<plugin><artifactId>vertx-maven-plugin</artifactId></plugin>")
     verticle = "package shop;\npublic class App extends AbstractVerticle {}\n"
-    settings = '{"http.port": 2321, "word": "x"}'
-    profile = found(J, {"pom.xml": launched, SOURCE: verticle, "src/main/conf/web.json": settings})
-    assert port(profile) == 2321
+    config = '{"http.port": 2321, "word": "x"}'
+    profile = detect(DETECTOR, {"pom.xml": launched, SOURCE: verticle, "src/main/conf/web.json": config})
+    assert first_port(profile) == 2321
     assert profile.start_command == "java -jar app.jar -conf '{\"http.port\": 2321}'"
 
 
-def test_the_port_in_yaml_and_the_health_of_actuator() -> None:
+def test_yaml_port_and_actuator_health_path() -> None:
     files = {
         "pom.xml": SPRING.replace("</dependencies>", "<dependency><groupId>org.springframework.boot</groupId>"
                                   "<artifactId>spring-boot-starter-actuator</artifactId></dependency></dependencies>"),
         SOURCE: MAIN % "", f"{RESOURCES}/application.yml": "spring:\n  a: b\nserver:\n  port: 8091\n",
     }  # fmt: skip
-    profile = found(J, files)
-    assert port(profile) == 8091
+    profile = detect(DETECTOR, files)
+    assert first_port(profile) == 8091
     assert profile.health
     assert profile.health.path == "/actuator/health"
 
 
 @pytest.mark.parametrize(
-    ("dependency", "framework", "opened", "command"),
+    ("dependency", "framework", "expected_port", "command"),
     [
         ("io.quarkus:quarkus-rest", "quarkus", 8080, "java -jar quarkus-run.jar"),
         ("io.micronaut:micronaut-http-server", "micronaut", 8080, "java -cp 'app.jar:lib/*' shop.App"),
         ("io.javalin:javalin", "javalin", 7070, "java -cp 'app.jar:lib/*' shop.App"),
     ],
 )
-def test_other_frameworks(dependency: str, framework: str, opened: int, command: str) -> None:
-    profile = found(J, {"pom.xml": pom(dependency), SOURCE: MAIN % ""})
-    assert (profile.framework, port(profile), profile.start_command) == (framework, opened, command)
+def test_other_frameworks(dependency: str, framework: str, expected_port: int, command: str) -> None:
+    profile = detect(DETECTOR, {"pom.xml": pom(dependency), SOURCE: MAIN % ""})
+    assert (profile.framework, first_port(profile), profile.start_command) == (framework, expected_port, command)
 
 
 @pytest.mark.parametrize(
-    ("code", "opened"),
+    ("code", "expected_port"),
     [
         ("HttpServer.create(new InetSocketAddress(8123), 0);", 8123),
         ("int PORT = 8124; HttpServer.create(new InetSocketAddress(PORT), 0);", 8124),
         ('app.start(Integer.parseInt(System.getenv().getOrDefault("PORT", "8125")));', 8125),
     ],
 )
-def test_plain_servers(code: str, opened: int) -> None:
-    profile = found(J, {"pom.xml": pom(), SOURCE: MAIN % code})
-    assert (profile.kind, port(profile)) == ("api", opened)
-    assert 'CMD ["java", "-cp", "app.jar:lib/*", "shop.App"]' in (profile.recipe or "")
+def test_plain_servers(code: str, expected_port: int) -> None:
+    profile = detect(DETECTOR, {"pom.xml": pom(), SOURCE: MAIN % code})
+    assert (profile.kind, first_port(profile)) == ("api", expected_port)
+    assert 'CMD ["java", "-cp", "app.jar:lib/*", "shop.App"]' in (profile.generated_dockerfile or "")
 
 
-def test_a_program_without_a_server() -> None:
-    once = found(J, {"pom.xml": pom(), SOURCE: MAIN % ""})
+def test_project_without_server_is_a_job_or_worker() -> None:
+    once = detect(DETECTOR, {"pom.xml": pom(), SOURCE: MAIN % ""})
     used = MAIN % "com.rabbitmq.client.Channel channel;"
-    listening = found(J, {"pom.xml": pom("com.rabbitmq:amqp-client"), SOURCE: used})
+    listening = detect(DETECTOR, {"pom.xml": pom("com.rabbitmq:amqp-client"), SOURCE: used})
     assert [once.kind, listening.kind] == ["job", "worker"]
 
 
-def test_a_client_that_no_code_imports_is_none() -> None:
+def test_ignores_client_library_that_is_never_imported() -> None:
     files = {"pom.xml": pom("io.lettuce:lettuce-core", "org.postgresql:postgresql"), SOURCE: MAIN % ""}
-    assert {service.key for service in by_driver(found(J, files).dependencies)} == {"postgres"}
+    assert {service.key for service in find_services_by_driver(detect(DETECTOR, files).dependencies)} == {"postgres"}
     files[SOURCE] = f"import io.lettuce.core.RedisClient;\n{MAIN % ''}"
-    assert {service.key for service in by_driver(found(J, files).dependencies)} == {"postgres", "redis"}
+    assert {service.key for service in find_services_by_driver(detect(DETECTOR, files).dependencies)} == {
+        "postgres",
+        "redis",
+    }
 
 
 def test_gradle() -> None:
@@ -115,10 +130,10 @@ def test_gradle() -> None:
         'dependencies {\n  implementation("org.springframework.boot:spring-boot-starter-web")\n}\n',
         SOURCE: MAIN % "",
     }
-    profile = found(J, files)
-    assert (profile.framework, port(profile)) == ("spring-boot", 8080)
-    assert (profile.recipe or "").startswith("FROM gradle:8-jdk21 AS build\n")
-    wrapped = found(J, {**files, "gradlew": ""}).recipe or ""
+    profile = detect(DETECTOR, files)
+    assert (profile.framework, first_port(profile)) == ("spring-boot", 8080)
+    assert (profile.generated_dockerfile or "").startswith("FROM gradle:8-jdk21 AS build\n")
+    wrapped = detect(DETECTOR, {**files, "gradlew": ""}).generated_dockerfile or ""
     assert wrapped.startswith("FROM eclipse-temurin:21-jdk AS build\n")
     assert '"sh", "./gradlew"' in wrapped
 
@@ -128,12 +143,12 @@ def test_gradle() -> None:
 )
 def test_versions(version: str, image: int) -> None:
     more = f"<properties><java.version>{version}</java.version></properties>"
-    recipe = found(J, {"pom.xml": pom(more=more), SOURCE: MAIN % ""}).recipe or ""
-    assert recipe.startswith(f"FROM maven:3-eclipse-temurin-{image} AS build\n")
+    dockerfile = detect(DETECTOR, {"pom.xml": pom(more=more), SOURCE: MAIN % ""}).generated_dockerfile or ""
+    assert dockerfile.startswith(f"FROM maven:3-eclipse-temurin-{image} AS build\n")
 
 
 @pytest.mark.parametrize(
-    ("gradle", "wish", "image"),
+    ("gradle", "requested", "image"),
     [
         ("9.1.0", "25", 25),
         ("9.0", "11", 17),
@@ -143,23 +158,25 @@ def test_versions(version: str, image: int) -> None:
         ("x", "8", 8),
     ],
 )
-def test_the_gradle_of_a_project_runs_on_its_java(gradle: str, wish: str, image: int) -> None:
+def test_java_version_is_compatible_with_the_gradle_wrapper(gradle: str, requested: str, image: int) -> None:
     files = {
-        "build.gradle": f"plugins {{ id 'org.springframework.boot' }}\nsourceCompatibility = '{wish}'\n",
+        "build.gradle": f"plugins {{ id 'org.springframework.boot' }}\nsourceCompatibility = '{requested}'\n",
         "gradlew": "",
         "gradle/wrapper/gradle-wrapper.properties": f"distributionUrl=https\\://a.org/gradle-{gradle}-bin.zip\n",
         SOURCE: MAIN % "",
     }
-    assert (found(J, files).recipe or "").startswith(f"FROM eclipse-temurin:{image}-jdk AS build\n")
+    assert (detect(DETECTOR, files).generated_dockerfile or "").startswith(
+        f"FROM eclipse-temurin:{image}-jdk AS build\n"
+    )
 
 
-def test_gradle_itself_runs_on_the_newest_java() -> None:
+def test_gradle_image_supports_the_newest_java() -> None:
     files = {"build.gradle": "apply plugin: 'application'\ntargetCompatibility = 25\n", SOURCE: MAIN % ""}
-    assert (found(J, files).recipe or "").startswith("FROM gradle:9-jdk25 AS build\n")
+    assert (detect(DETECTOR, files).generated_dockerfile or "").startswith("FROM gradle:9-jdk25 AS build\n")
 
 
 @pytest.mark.parametrize(
-    ("said", "opened"),
+    ("config", "expected_port"),
     [
         ("spring:\n  profiles:\n    active: dev\n", 8088),
         ("spring.profiles.active: ${SPRING_PROFILES_ACTIVE:dev}\n", 8088),
@@ -168,18 +185,18 @@ def test_gradle_itself_runs_on_the_newest_java() -> None:
         ("spring:\n  jpa:\n    active: x\n", 8080),
     ],
 )
-def test_what_the_active_profile_says_counts_more(said: str, opened: int) -> None:
+def test_active_profile_overrides_the_port(config: str, expected_port: int) -> None:
     files = {
         "pom.xml": SPRING,
         SOURCE: MAIN % "",
-        f"{RESOURCES}/application.yml": said,
+        f"{RESOURCES}/application.yml": config,
         f"{RESOURCES}/application-dev.yml": "server:\n  port: 8088\n",
         f"{RESOURCES}/application-prod.yml": "server:\n  port: 80\n",
     }
-    assert port(found(J, files)) == opened
+    assert first_port(detect(DETECTOR, files)) == expected_port
 
 
-def test_folders_of_its_authors_machine_are_there_and_it_may_write_to_them() -> None:
+def test_creates_writable_directories_named_in_the_config() -> None:
     files = {
         "pom.xml": SPRING,
         SOURCE: MAIN % "",
@@ -187,8 +204,10 @@ def test_folders_of_its_authors_machine_are_there_and_it_may_write_to_them() -> 
         f"{RESOURCES}/application.yml": "a:\n  upload: ${DIR:/data/up}\nlogging.file.name: /var/log/shop/a.log\n"
         "server.servlet.context-path: /api\n# b: /opt/gone\n",
     }
-    made = "/data/up /home/shop/logs /var/log/shop"
-    assert f"\nRUN mkdir -p {made} && chown 10001:10001 {made}\n" in (found(J, files).recipe or "")
+    directories = "/data/up /home/shop/logs /var/log/shop"
+    assert f"\nRUN mkdir -p {directories} && chown 10001:10001 {directories}\n" in (
+        detect(DETECTOR, files).generated_dockerfile or ""
+    )
 
 
 def test_modules_are_built_from_their_parent() -> None:
@@ -200,50 +219,50 @@ def test_modules_are_built_from_their_parent() -> None:
         f"api/{SOURCE}": MAIN % "",
         "lib/pom.xml": pom(),
     }
-    assert not found(J, files).runnable
-    assert not found(J, files, "lib").runnable
-    api = found(J, files, "api")
+    assert not detect(DETECTOR, files).runnable
+    assert not detect(DETECTOR, files, "lib").runnable
+    api = detect(DETECTOR, files, "api")
     assert api.context == "."
-    assert '"-pl", "api", "-am"' in (api.recipe or "")
+    assert '"-pl", "api", "-am"' in (api.generated_dockerfile or "")
 
 
 @pytest.mark.parametrize("tool", ["maven", "gradle"])
-def test_what_others_are_made_of_is_no_program_although_it_has_a_main_method(tool: str) -> None:
+def test_library_module_with_main_method_is_not_runnable(tool: str) -> None:
     boot = "<plugin><artifactId>spring-boot-maven-plugin</artifactId></plugin>"
     modules = "<modules>\n<module>api</module><module>lib</module></modules>"
-    own = "org.springframework.boot:spring-boot-starter-web"
+    starter = "org.springframework.boot:spring-boot-starter-web"
     files = {
         "maven": {
             "pom.xml": pom(more=modules, plugins=boot),
-            "api/pom.xml": pom(own, "shop:lib", plugins=boot),
-            "lib/pom.xml": pom(own),
+            "api/pom.xml": pom(starter, "shop:lib", plugins=boot),
+            "lib/pom.xml": pom(starter),
         },
         "gradle": {
             "settings.gradle": "include 'api', 'lib'\n",
-            "api/build.gradle": f"plugins {{ id 'application' }}\nimplementation '{own}:3'\n"
+            "api/build.gradle": f"plugins {{ id 'application' }}\nimplementation '{starter}:3'\n"
             "implementation project(':lib')\n",
-            "lib/build.gradle": f"implementation '{own}:3'\n",
+            "lib/build.gradle": f"implementation '{starter}:3'\n",
         },
-    }[tool] | {f"{folder}/{SOURCE}": MAIN % "" for folder in ("api", "lib")}
-    assert [found(J, files, folder).runnable for folder in ("api", "lib")] == [True, False]
+    }[tool] | {f"{directory}/{SOURCE}": MAIN % "" for directory in ("api", "lib")}
+    assert [detect(DETECTOR, files, directory).runnable for directory in ("api", "lib")] == [True, False]
 
 
 @pytest.mark.parametrize(
-    ("text", "place"),
+    ("text", "location"),
     [
         ("", "pom.xml:1"),
         ("<project>\n<artifactId>a<artifactId>\n</project>", "pom.xml:3"),
         ('<!DOCTYPE p [<!ENTITY a "b">]><project>&a;</project>', "pom.xml"),
     ],
 )
-def test_broken_manifests(text: str, place: str) -> None:
-    with pytest.raises(InvalidComponent, match=r"pom\.xml can't be read") as refused:
-        found(J, {"pom.xml": text})
-    assert refused.value.where == place
+def test_broken_manifests(text: str, location: str) -> None:
+    with pytest.raises(InvalidComponent, match=r"pom\.xml can't be parsed") as error:
+        detect(DETECTOR, {"pom.xml": text})
+    assert error.value.where == location
 
 
-def test_a_deep_manifest() -> None:
-    assert not found(J, {"pom.xml": "<a>" * 5000 + "</a>" * 5000}).runnable
+def test_deeply_nested_pom() -> None:
+    assert not detect(DETECTOR, {"pom.xml": "<a>" * 5000 + "</a>" * 5000}).runnable
 
 
 KTOR = """
@@ -254,7 +273,7 @@ dependencies {
     testImplementation(libs.lettuce)
 }
 """
-CATALOGUE = """
+VERSION_CATALOG = """
 [libraries]
 ktor-server-netty = { module = "io.ktor:ktor-server-netty", version = "3" }
 driver_postgres = { group = "org.postgresql", name = "postgresql" }
@@ -267,7 +286,7 @@ kotlin-jvm = { id = "org.jetbrains.kotlin.jvm", version = "2" }
 
 
 @pytest.mark.parametrize(
-    ("code", "more", "opened", "setting"),
+    ("code", "more", "expected_port", "variable"),
     [
         ("embeddedServer(Netty, port = 8085) {}", {}, 8085, None),
         ('embeddedServer(Netty, System.getenv("PORT")?.toInt() ?: 9000) {}', {}, 9000, "PORT"),
@@ -281,31 +300,38 @@ kotlin-jvm = { id = "org.jetbrains.kotlin.jvm", version = "2" }
         ("", {}, 8080, None),
     ],
 )
-def test_ktor_from_a_version_catalogue(code: str, more: dict[str, str], opened: int, setting: str | None) -> None:
+def test_ktor_from_a_version_catalog(
+    code: str, more: dict[str, str], expected_port: int, variable: str | None
+) -> None:
     files = {
         "settings.gradle.kts": "",
         "build.gradle.kts": KTOR,
-        "gradle/libs.versions.toml": CATALOGUE,
+        "gradle/libs.versions.toml": VERSION_CATALOG,
         "src/main/kotlin/App.kt": f"package shop\nfun main() {{ {code} }}\n",
         **{f"src/main/resources/{name}": text for name, text in more.items()},
     }
-    profile = found(J, files)
-    assert (profile.framework, profile.kind, port(profile), profile.port_env) == ("ktor", "api", opened, setting)
-    assert {service.key for service in by_driver(profile.dependencies)} == {"postgres"}
+    profile = detect(DETECTOR, files)
+    assert (profile.framework, profile.kind, first_port(profile), profile.port_env) == (
+        "ktor",
+        "api",
+        expected_port,
+        variable,
+    )
+    assert {service.key for service in find_services_by_driver(profile.dependencies)} == {"postgres"}
 
 
-def test_a_client_of_ktor_serves_nothing() -> None:
+def test_ktor_client_is_not_a_server() -> None:
     files = {"build.gradle.kts": 'dependencies { implementation("io.ktor:ktor-client-core:3") }', SOURCE: MAIN % ""}
-    assert (found(J, files).framework, found(J, files).kind) == (None, "job")
+    assert (detect(DETECTOR, files).framework, detect(DETECTOR, files).kind) == (None, "job")
 
 
-def test_an_empty_pom_beside_a_gradle_project_says_nothing() -> None:
+def test_ignores_empty_pom_in_a_gradle_project() -> None:
     gradle = "plugins { id 'org.springframework.boot' version '3.4.0' }\ndependencies {\n"
     gradle += "  implementation 'org.springframework.boot:spring-boot-starter-web'\n}\n"
-    assert found(J, {"pom.xml": pom(), "build.gradle": gradle, SOURCE: MAIN % ""}).framework == "spring-boot"
+    assert detect(DETECTOR, {"pom.xml": pom(), "build.gradle": gradle, SOURCE: MAIN % ""}).framework == "spring-boot"
 
 
-def test_what_a_configuration_server_says_counts_more() -> None:
+def test_config_server_overrides_the_port() -> None:
     web = "<groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-web</artifactId>"
     spring = f"<dependency>{web}</dependency>"
     files = {
@@ -314,15 +340,15 @@ def test_what_a_configuration_server_says_counts_more() -> None:
         "orders/src/main/resources/application.yml": "spring:\n  application:\n    name: orders-service\n",
         "config/src/main/resources/config/orders-service.yml": "server:\n  port: 8077\n",
     }
-    assert port(found(Java(), files, "orders")) == 8077
+    assert first_port(detect(JavaDetector(), files, "orders")) == 8077
 
 
-def test_a_grpc_server_serves() -> None:
+def test_grpc_starter_is_a_server() -> None:
     grpc = "<groupId>org.springframework.grpc</groupId><artifactId>spring-grpc-spring-boot-starter</artifactId>"
     files = {
         "pom.xml": f"<project><dependencies><dependency>{grpc}</dependency></dependencies></project>",
         "src/main/java/A.java": "class A { public static void main(String[] args) {} }",
         "src/main/resources/application.yml": "spring:\n  grpc:\n    server:\n      port: 9091\n",
     }
-    profile = found(Java(), files)
-    assert (profile.kind, port(profile)) == ("api", 9091)
+    profile = detect(JavaDetector(), files)
+    assert (profile.kind, first_port(profile)) == ("api", 9091)

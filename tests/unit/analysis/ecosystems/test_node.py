@@ -2,40 +2,40 @@ import json
 
 import pytest
 
-from iarnet.analysis.base import Profile
-from iarnet.analysis.ecosystems.node.detector import Node
+from iarnet.analysis.base import ProjectProfile
+from iarnet.analysis.ecosystems.node.detector import NodeDetector
 from iarnet.errors import InvalidComponent
-from tests.unit.analysis.ecosystems.recognising import (
-    ask,
-    clue,
-    codes,
-    found,
-    given,
-    optional,
-    package,
-    port,
-    required,
+from tests.unit.analysis.ecosystems.detection import (
+    detect,
+    env_values,
+    evidence_for,
+    first_port,
+    optional_env,
+    package_json,
+    required_env,
+    try_detect,
+    warning_codes,
 )
 
-N = Node()
+DETECTOR = NodeDetector()
 ANGULAR = json.dumps({"projects": {"shop": {"architect": {"build": {}}}}})
 EXPRESS = "const app = require('express')()\napp.listen(process.env.PORT || 3001)\n"
 
 
 def project(code: str = "", *packages: str, file: str = "index.js", **content: object) -> dict[str, str]:
     content = {"scripts": {"start": f"node {file}"}, **content}
-    return {"package.json": package(dependencies=dict.fromkeys(packages, "1"), **content), file: code}
+    return {"package.json": package_json(dependencies=dict.fromkeys(packages, "1"), **content), file: code}
 
 
 @pytest.mark.parametrize(
     "files", [{}, {"main.py": ""}, {"index.html": "", "main.js": "alert(1)"}, {"a/package.json": "{}"}]
 )
-def test_folders_of_another_kind(files: dict[str, str]) -> None:
-    assert ask(N, files) is None
+def test_ignores_other_directories(files: dict[str, str]) -> None:
+    assert try_detect(DETECTOR, files) is None
 
 
 @pytest.mark.parametrize(
-    ("packages", "framework", "kind", "opened"),
+    ("packages", "framework", "kind", "expected_port"),
     [
         (("express",), "express", "api", 3001),
         (("koa",), "koa", "api", 3001),
@@ -45,25 +45,25 @@ def test_folders_of_another_kind(files: dict[str, str]) -> None:
         ((), None, "api", 3001),
     ],
 )
-def test_servers(packages: tuple[str, ...], framework: str | None, kind: str, opened: int) -> None:
-    profile = found(N, project(EXPRESS, *packages))
-    assert (profile.framework, profile.kind, port(profile)) == (framework, kind, opened)
-    assert (profile.start_command, given(profile)) == ("npm run start", {"PORT": "3001"})
-    assert 'CMD ["node", "index.js"]' in (profile.recipe or "")
-    assert clue(profile, "ports") == ("3001", "index.js", 2)
+def test_servers(packages: tuple[str, ...], framework: str | None, kind: str, expected_port: int) -> None:
+    profile = detect(DETECTOR, project(EXPRESS, *packages))
+    assert (profile.framework, profile.kind, first_port(profile)) == (framework, kind, expected_port)
+    assert (profile.start_command, env_values(profile)) == ("npm run start", {"PORT": "3001"})
+    assert 'CMD ["node", "index.js"]' in (profile.generated_dockerfile or "")
+    assert evidence_for(profile, "ports") == ("3001", "index.js", 2)
 
 
-def test_strapi_serves_and_hands_its_settings_on() -> None:
+def test_strapi_port_and_env_helper() -> None:
     config = "export default ({ env }) => ({ port: env.int('PORT', 1337), app: { keys: env.array('APP_KEYS') } })"
-    files = {"package.json": package(scripts={"start": "strapi start"}, dependencies={"@strapi/strapi": "5"})}
-    profile = found(N, {**files, "config/server.ts": config})
-    assert (profile.framework, profile.kind, port(profile)) == ("strapi", "api", 1337)
-    assert given(profile) == {"HOST": "0.0.0.0", "PORT": "1337"}
-    assert "APP_KEYS" in optional(profile)
+    files = {"package.json": package_json(scripts={"start": "strapi start"}, dependencies={"@strapi/strapi": "5"})}
+    profile = detect(DETECTOR, {**files, "config/server.ts": config})
+    assert (profile.framework, profile.kind, first_port(profile)) == ("strapi", "api", 1337)
+    assert env_values(profile) == {"HOST": "0.0.0.0", "PORT": "1337"}
+    assert "APP_KEYS" in optional_env(profile)
 
 
 @pytest.mark.parametrize(
-    ("name", "scripts", "more", "start", "opened"),
+    ("name", "scripts", "more", "start", "expected_port"),
     [
         ("next", {"build": "next build", "start": "next start"}, {}, "npm run start", 3000),
         ("next", {"build": "next build", "start": "next start -p 3005"}, {}, "npm run start", 3005),
@@ -77,13 +77,13 @@ def test_strapi_serves_and_hands_its_settings_on() -> None:
     ],
 )  # fmt: skip
 def test_frameworks_with_a_server(
-    name: str, scripts: dict[str, str], more: dict[str, str], start: str, opened: int
+    name: str, scripts: dict[str, str], more: dict[str, str], start: str, expected_port: int
 ) -> None:
-    files = {"package.json": package(scripts=scripts, dependencies={name: "1"}), **more}
-    profile = found(N, files)
-    assert (profile.start_command, port(profile)) == (start, opened)
-    assert given(profile).get("PORT", str(opened)) == str(opened)
-    assert '"npm", "run", "build"' in (profile.recipe or "")
+    files = {"package.json": package_json(scripts=scripts, dependencies={name: "1"}), **more}
+    profile = detect(DETECTOR, files)
+    assert (profile.start_command, first_port(profile)) == (start, expected_port)
+    assert env_values(profile).get("PORT", str(expected_port)) == str(expected_port)
+    assert '"npm", "run", "build"' in (profile.generated_dockerfile or "")
 
 
 @pytest.mark.parametrize(
@@ -108,58 +108,66 @@ def test_frameworks_with_a_server(
         ),
     ],
 )
-def test_frameworks_that_build_files(name: str, more: dict[str, str], output: str) -> None:
-    files = {"package.json": package(scripts={"build": "x"}, devDependencies={name: "1"}), "index.html": "", **more}
-    profile = found(N, files)
-    assert (profile.kind, port(profile), profile.env) == ("static", 8080, ())
-    assert f"COPY --from=build /app/{output} /usr/share/nginx/html" in (profile.recipe or "")
+def test_frameworks_with_static_output(name: str, more: dict[str, str], output: str) -> None:
+    files = {
+        "package.json": package_json(scripts={"build": "x"}, devDependencies={name: "1"}),
+        "index.html": "",
+        **more,
+    }
+    profile = detect(DETECTOR, files)
+    assert (profile.kind, first_port(profile), profile.env) == ("static", 8080, ())
+    assert f"COPY --from=build /app/{output} /usr/share/nginx/html" in (profile.generated_dockerfile or "")
     assert profile.health
     assert profile.health.path == "/"
 
 
-def test_astro_for_a_cloud_gets_a_server_of_its_own() -> None:
+def test_astro_cloud_adapter_is_replaced_with_node_adapter() -> None:
     config = "import vercel from '@astrojs/vercel'\nexport default { output: 'server', adapter: vercel() }"
-    manifest = package(scripts={"build": "astro build"}, dependencies={"astro": "5"})
-    profile = found(N, {"package.json": manifest, "astro.config.mjs": config})
+    manifest = package_json(scripts={"build": "astro build"}, dependencies={"astro": "5"})
+    profile = detect(DETECTOR, {"package.json": manifest, "astro.config.mjs": config})
     assert profile.start_command == "node ./dist/server/entry.mjs"
-    recipe = profile.recipe or ""
-    assert recipe.index("@astrojs/node@9\n") < recipe.index("adapter: node(") < recipe.index('"run", "build"')
+    dockerfile = profile.generated_dockerfile or ""
+    assert (
+        dockerfile.index("@astrojs/node@9\n")
+        < dockerfile.index("adapter: node(")
+        < dockerfile.index('"run", "build"')
+    )
 
 
-def test_without_a_build_script_the_framework_builds_itself() -> None:
-    files = {"package.json": package(dependencies={"next": "14"}), "pages/index.jsx": ""}
-    recipe = found(N, files).recipe or ""
-    assert 'COPY . .\nRUN ["npx", "next", "build"]\nRUN ["npm", "prune", "--omit=dev"]' in recipe
+def test_uses_framework_build_command_without_a_build_script() -> None:
+    files = {"package.json": package_json(dependencies={"next": "14"}), "pages/index.jsx": ""}
+    dockerfile = detect(DETECTOR, files).generated_dockerfile or ""
+    assert 'COPY . .\nRUN ["npx", "next", "build"]\nRUN ["npm", "prune", "--omit=dev"]' in dockerfile
 
 
-def test_the_script_says_where_the_files_go() -> None:
+def test_build_script_sets_the_output_directory() -> None:
     scripts = {"build": "tsc -b && vite build --outDir out"}
-    files = {"package.json": package(scripts=scripts, devDependencies={"vite": "6"}), "index.html": ""}
-    assert "COPY --from=build /app/out /usr/share/nginx/html" in (found(N, files).recipe or "")
+    files = {"package.json": package_json(scripts=scripts, devDependencies={"vite": "6"}), "index.html": ""}
+    assert "COPY --from=build /app/out /usr/share/nginx/html" in (detect(DETECTOR, files).generated_dockerfile or "")
 
 
-def test_a_page_with_a_server_of_its_own() -> None:
+def test_frontend_with_its_own_server() -> None:
     files = {
-        "package.json": package(scripts={"build": "x", "start": "node server.js"}, dependencies={"express": "4"},
+        "package.json": package_json(scripts={"build": "x", "start": "node server.js"}, dependencies={"express": "4"},
                                 devDependencies={"vite": "5"}),
         "index.html": "", "server.js": "const app = express()\napp.use(express.static('dist'))\napp.listen(4100)\n",
     }  # fmt: skip
-    profile = found(N, files)
-    assert (profile.framework, profile.kind, port(profile)) == ("express", "web", 4100)
+    profile = detect(DETECTOR, files)
+    assert (profile.framework, profile.kind, first_port(profile)) == ("express", "web", 4100)
 
 
-def test_settings_of_a_page_are_arguments_of_its_build() -> None:
+def test_browser_variables_become_build_arguments() -> None:
     files = {
-        "package.json": package(scripts={"build": "vite build"}, devDependencies={"vite": "5"}),
+        "package.json": package_json(scripts={"build": "vite build"}, devDependencies={"vite": "5"}),
         "index.html": "",
         "src/main.ts": "fetch(import.meta.env.VITE_API_URL ?? '/api'); console.log(import.meta.env.DEV)",
     }
-    profile = found(N, files)
-    assert optional(profile) == {"VITE_API_URL"}
-    assert "ARG VITE_API_URL\nRUN" in (profile.recipe or "")
+    profile = detect(DETECTOR, files)
+    assert optional_env(profile) == {"VITE_API_URL"}
+    assert "ARG VITE_API_URL\nRUN" in (profile.generated_dockerfile or "")
 
 
-READS = """
+ENV_READS = """
 const { DATABASE_URL, LEVEL = "info", NAME: name } = process.env;
 const a = process.env.SOME || 'fallback', b = process.env["BRACKETS"] ?? 5, c = process.env.SURE!;
 if (!process.env.CHECKED) { throw new Error('x') }
@@ -175,7 +183,7 @@ const schema = z.object({
 }).parse(process.env)
 if (process.env.NODE_ENV === 'production') {}
 """
-CHOICES = """
+OPTIONAL_ENV_READS = """
 const schema = z.object({
   LONG: z
     .string()
@@ -195,16 +203,16 @@ const b = { id: process.env.GOOGLE_CLIENT_ID!, secret: process.env.GOOGLE_CLIENT
 
 
 @pytest.mark.parametrize("schema", ["prisma/schema.prisma", "src/db/schema.prisma"])
-def test_prisma_finds_its_schema_when_it_is_installed(schema: str) -> None:
-    """With its command, which belongs to the development dependencies."""
+def test_prisma_schema_is_copied_before_install(schema: str) -> None:
+    """The Prisma CLI, a development dependency, needs the schema during installation."""
     files = project(EXPRESS, "express", "@prisma/client", devDependencies={"prisma": "5"})
-    recipe = found(N, files | {schema: "", "package-lock.json": "{}"}).recipe or ""
-    assert schema in recipe[: recipe.index("npm ci")]
-    assert "--omit=dev" not in recipe
+    dockerfile = detect(DETECTOR, files | {schema: "", "package-lock.json": "{}"}).generated_dockerfile or ""
+    assert schema in dockerfile[: dockerfile.index("npm ci")]
+    assert "--omit=dev" not in dockerfile
 
 
-def test_settings_that_joi_checks_are_demanded_where_it_says_so() -> None:
-    """Also in a file of its own, as Nest has it."""
+def test_joi_variables_are_required_only_if_marked() -> None:
+    """The schema may be in a separate file, as is usual with NestJS."""
     schema = """
 export const checked = Joi.object({
   NODE_ENV: Joi.string().valid('production').required(),
@@ -213,31 +221,33 @@ export const checked = Joi.object({
   LIMIT: Joi.number().default(7),
 });
 """
-    profile = found(N, project(EXPRESS, "express", "joi") | {"checked.js": schema})
-    assert (required(profile), optional(profile) - {"PORT"}) == ({"MAIL_FROM"}, {"MAIL_HOST", "LIMIT"})
+    profile = detect(DETECTOR, project(EXPRESS, "express", "joi") | {"checked.js": schema})
+    assert (required_env(profile), optional_env(profile) - {"PORT"}) == ({"MAIL_FROM"}, {"MAIL_HOST", "LIMIT"})
 
 
-def test_settings_of_what_may_be_left_out_are_not_demanded() -> None:
-    """Those of a schema under a condition, and of providers to sign in with, where there are several."""
-    assert required(found(N, project(CHOICES, "express"))) == {
+def test_conditional_and_oauth_variables_are_optional() -> None:
+    """OAuth credentials become optional once there are three providers."""
+    assert required_env(detect(DETECTOR, project(OPTIONAL_ENV_READS, "express"))) == {
         "NEEDED", "GITLAB_CLIENT_ID", "GITLAB_CLIENT_SECRET", "GOOGLE_CLIENT_ID", "GOOGLE_CLIENT_SECRET",
     }  # fmt: skip
-    third = CHOICES + "const c = { id: process.env.SLACK_CLIENT_ID, secret: process.env.SLACK_CLIENT_SECRET }"
-    assert required(found(N, project(third, "express"))) == {"NEEDED"}
+    third = (
+        OPTIONAL_ENV_READS + "const c = { id: process.env.SLACK_CLIENT_ID, secret: process.env.SLACK_CLIENT_SECRET }"
+    )
+    assert required_env(detect(DETECTOR, project(third, "express"))) == {"NEEDED"}
 
 
-def test_settings_that_the_code_reads() -> None:
-    profile = found(N, project(READS, "express"))
-    assert required(profile) == {"SURE", "CHECKED", "NEST_SURE", "ZOD", "ZOD_LATER"}
-    assert optional(profile) == {
+def test_detects_environment_variables() -> None:
+    profile = detect(DETECTOR, project(ENV_READS, "express"))
+    assert required_env(profile) == {"SURE", "CHECKED", "NEST_SURE", "ZOD", "ZOD_LATER"}
+    assert optional_env(profile) == {
         "DATABASE_URL", "LEVEL", "NAME", "SOME", "BRACKETS", "NEST", "ZOD_OPTIONAL", "ZOD_PORT",
     }  # fmt: skip
-    assert clue(profile, "env.SOME") == ("fallback", "index.js", 3)
-    assert clue(profile, "env.ZOD_PORT") == ("3030", "index.js", 9)
+    assert evidence_for(profile, "env.SOME") == ("fallback", "index.js", 3)
+    assert evidence_for(profile, "env.ZOD_PORT") == ("3030", "index.js", 9)
 
 
 @pytest.mark.parametrize(
-    ("code", "opened"),
+    ("code", "expected_port"),
     [
         ("app.listen(4001)", 4001),
         ("app.listen('4002', '0.0.0.0')", 4002),
@@ -254,8 +264,8 @@ def test_settings_that_the_code_reads() -> None:
         ("emitter.listen(handler)", 3000),
     ],
 )
-def test_ports_in_code(code: str, opened: int) -> None:
-    assert port(found(N, project(code, "express"))) == opened
+def test_ports_in_code(code: str, expected_port: int) -> None:
+    assert first_port(detect(DETECTOR, project(code, "express"))) == expected_port
 
 
 @pytest.mark.parametrize(
@@ -270,20 +280,20 @@ def test_ports_in_code(code: str, opened: int) -> None:
     ],
 )
 def test_health_routes(code: str, path: str | None) -> None:
-    profile = found(N, project(code + "\napp.listen(1234)", "express"))
+    profile = detect(DETECTOR, project(code + "\napp.listen(1234)", "express"))
     assert (profile.health.path if profile.health else None) == path
 
 
-def test_a_file_that_is_a_route() -> None:
-    files = {"package.json": package(dependencies={"next": "1"}), "src/app/api/health/route.ts": ""}
-    health = found(N, files).health
+def test_file_based_health_route() -> None:
+    files = {"package.json": package_json(dependencies={"next": "1"}), "src/app/api/health/route.ts": ""}
+    health = detect(DETECTOR, files).health
     assert health
     assert (health.path, health.port) == ("/api/health", 3000)
 
 
 def test_fastify_without_a_host_is_on_loopback() -> None:
-    assert codes(found(N, project("app.listen({ port: 3000 })", "fastify"))) == ["loopback"]
-    assert codes(found(N, project("app.listen({ port: 3000, host: '::' })", "fastify"))) == []
+    assert warning_codes(detect(DETECTOR, project("app.listen({ port: 3000 })", "fastify"))) == ["loopback"]
+    assert warning_codes(detect(DETECTOR, project("app.listen({ port: 3000, host: '::' })", "fastify"))) == []
 
 
 @pytest.mark.parametrize(
@@ -304,34 +314,36 @@ def test_fastify_without_a_host_is_on_loopback() -> None:
         ({"bun.lockb": "x"}, ['"bun@1"', "bun install --frozen-lockfile --production || bun install"]),
     ],
 )
-def test_the_package_manager_and_its_lock_are_honoured(files: dict[str, str], steps: list[str]) -> None:
-    """What does not fit the lock any more is installed by the manifest."""
-    recipe = found(N, project(EXPRESS, "express") | files).recipe or ""
-    assert all(step in recipe for step in steps)
-    assert recipe.index(steps[-1]) < recipe.index("COPY . .")
+def test_uses_package_manager_of_the_lock_file(files: dict[str, str], steps: list[str]) -> None:
+    """If the lock file is out of date, the build installs from the manifest."""
+    dockerfile = detect(DETECTOR, project(EXPRESS, "express") | files).generated_dockerfile or ""
+    assert all(step in dockerfile for step in steps)
+    assert dockerfile.index(steps[-1]) < dockerfile.index("COPY . .")
 
 
 def test_package_manager_of_the_manifest_wins_over_the_lock() -> None:
     files = project(EXPRESS, "express", packageManager="pnpm@10.1.0+sha1.x") | {"package-lock.json": "{}"}
-    assert '"pnpm@10.1.0"' in (found(N, files).recipe or "")
+    assert '"pnpm@10.1.0"' in (detect(DETECTOR, files).generated_dockerfile or "")
     files["package.json"] = files["package.json"].replace("pnpm@10.1.0+sha1.x", "yarn@1.22.22")
-    assert '"yarn@1"' in (found(N, files).recipe or "")
+    assert '"yarn@1"' in (detect(DETECTOR, files).generated_dockerfile or "")
 
 
-def test_scripts_that_run_on_installation_need_all_files() -> None:
+def test_install_scripts_get_all_source_files() -> None:
     scripts = {"start": "node index.js", "postinstall": "node setup.js"}
-    recipe = found(N, project(EXPRESS, "express", scripts=scripts)).recipe or ""
-    assert recipe.index("COPY . .") < recipe.index("npm install")
+    dockerfile = detect(DETECTOR, project(EXPRESS, "express", scripts=scripts)).generated_dockerfile or ""
+    assert dockerfile.index("COPY . .") < dockerfile.index("npm install")
 
 
 @pytest.mark.parametrize(
-    ("wish", "version"),
+    ("version_range", "version"),
     [("20", 20), ("v20.11.1", 20), (">=18", 22), ("18.x || 20.x", 20), ("^20", 20), (">=23", 24), ("lts/iron", 20),
      ("16", 18), ("*", 22), (">=18 <21", 18), ("99", 24)],
 )  # fmt: skip
-def test_versions(wish: str, version: int) -> None:
-    recipe = found(N, project(EXPRESS, "express", engines={"node": wish})).recipe or ""
-    assert recipe.startswith(f"FROM node:{version}-slim AS build\n")
+def test_versions(version_range: str, version: int) -> None:
+    dockerfile = (
+        detect(DETECTOR, project(EXPRESS, "express", engines={"node": version_range})).generated_dockerfile or ""
+    )
+    assert dockerfile.startswith(f"FROM node:{version}-slim AS build\n")
 
 
 @pytest.mark.parametrize(
@@ -348,24 +360,39 @@ def test_versions(wish: str, version: int) -> None:
         ({"start": "ts-node index.ts"}, 'CMD ["ts-node", "index.ts"]'),
     ],
 )
-def test_scripts_come_down_to_their_program(scripts: dict[str, str], command: str) -> None:
-    profile = found(N, project(EXPRESS, "express", scripts=scripts))
-    assert command in (profile.recipe or "")
+def test_start_script_resolves_to_its_command(scripts: dict[str, str], command: str) -> None:
+    profile = detect(DETECTOR, project(EXPRESS, "express", scripts=scripts))
+    assert command in (profile.generated_dockerfile or "")
     assert profile.start_command == "npm run start"
 
 
-def test_what_the_program_needs_at_run_time_is_not_pruned() -> None:
+def test_dev_dependencies_needed_at_run_time_are_not_pruned() -> None:
     scripts = {"start": "ts-node index.ts", "build": "x"}
-    kept = found(N, project(EXPRESS, "express", scripts=scripts, devDependencies={"ts-node": "1"})).recipe or ""
-    assert "prune" not in kept
-    pruned = found(N, project(EXPRESS, "express", scripts={"start": "node index.js", "build": "tsc"})).recipe or ""
+    unpruned = (
+        detect(
+            DETECTOR, project(EXPRESS, "express", scripts=scripts, devDependencies={"ts-node": "1"})
+        ).generated_dockerfile
+        or ""
+    )
+    assert "prune" not in unpruned
+    pruned = (
+        detect(
+            DETECTOR, project(EXPRESS, "express", scripts={"start": "node index.js", "build": "tsc"})
+        ).generated_dockerfile
+        or ""
+    )
     assert '"npm", "prune", "--omit=dev"' in pruned
 
 
-def test_what_only_tests_need_is_not_downloaded() -> None:
-    recipe = found(N, project(EXPRESS, "express", devDependencies={"cypress": "10", "puppeteer": "24"})).recipe or ""
-    assert "ARG CYPRESS_INSTALL_BINARY=0\nARG PUPPETEER_SKIP_DOWNLOAD=1\n" in recipe.split("RUN")[0]
-    used = found(N, project(EXPRESS, "express", "puppeteer")).recipe or ""
+def test_skips_browser_downloads_of_test_tools() -> None:
+    dockerfile = (
+        detect(
+            DETECTOR, project(EXPRESS, "express", devDependencies={"cypress": "10", "puppeteer": "24"})
+        ).generated_dockerfile
+        or ""
+    )
+    assert "ARG CYPRESS_INSTALL_BINARY=0\nARG PUPPETEER_SKIP_DOWNLOAD=1\n" in dockerfile.split("RUN")[0]
+    used = detect(DETECTOR, project(EXPRESS, "express", "puppeteer")).generated_dockerfile or ""
     assert "PUPPETEER_SKIP_DOWNLOAD" not in used
 
 
@@ -377,46 +404,57 @@ def test_what_only_tests_need_is_not_downloaded() -> None:
         ({}, 'WORKDIR /app/apps/web\nRUN ["npm", "run", "build"]'),
     ],
 )
-def test_turbo_builds_what_it_is_configured_for(configuration: dict[str, str], command: str) -> None:
-    top = package(workspaces=["apps/*"], devDependencies={"turbo": "2"})
-    member = package(name="web", scripts={"build": "next build"}, dependencies={"next": "14"})
-    files = {"package.json": top, "apps/web/package.json": member, "apps/web/pages/index.js": "", **configuration}
-    assert command in (found(N, files, "apps/web").recipe or "")
+def test_builds_with_turborepo_only_if_configured(configuration: dict[str, str], command: str) -> None:
+    root_package = package_json(workspaces=["apps/*"], devDependencies={"turbo": "2"})
+    member = package_json(name="web", scripts={"build": "next build"}, dependencies={"next": "14"})
+    files = {
+        "package.json": root_package,
+        "apps/web/package.json": member,
+        "apps/web/pages/index.js": "",
+        **configuration,
+    }
+    assert command in (detect(DETECTOR, files, "apps/web").generated_dockerfile or "")
 
 
-def test_a_manager_that_the_code_calls_is_there_at_run_time() -> None:
+def test_installs_package_manager_that_the_code_calls() -> None:
     lock = {"pnpm-lock.yaml": "lockfileVersion: '9.0'\n"}
     calls = "import { execSync } from 'child_process'\nexecSync('pnpm --version')\n" + EXPRESS
-    for code, there in ((calls, True), (EXPRESS, False)):
-        last = (found(N, project(code, "express") | lock).recipe or "").split("\n\n")[-1]
-        assert ('"--global", "--force", "pnpm@' in last) == there
+    for code, installed in ((calls, True), (EXPRESS, False)):
+        last = (detect(DETECTOR, project(code, "express") | lock).generated_dockerfile or "").split("\n\n")[-1]
+        assert ('"--global", "--force", "pnpm@' in last) == installed
 
 
 @pytest.mark.parametrize(
     ("files", "start"),
     [
-        ({"package.json": package(main="lib/web.js"), "lib/web.js": EXPRESS}, "node lib/web.js"),
-        ({"package.json": package(dependencies={"express": "4"}), "src/server.js": EXPRESS}, "node src/server.js"),
-        ({"package.json": package(), "src/index.ts": "serve({ fetch, port: 3000 })"}, "tsx src/index.ts"),
+        ({"package.json": package_json(main="lib/web.js"), "lib/web.js": EXPRESS}, "node lib/web.js"),
+        (
+            {"package.json": package_json(dependencies={"express": "4"}), "src/server.js": EXPRESS},
+            "node src/server.js",
+        ),
+        ({"package.json": package_json(), "src/index.ts": "serve({ fetch, port: 3000 })"}, "tsx src/index.ts"),
         ({"server.js": "require('http').createServer().listen(80)"}, "node server.js"),
     ],
 )
-def test_programs_without_a_start_script(files: dict[str, str], start: str) -> None:
-    profile = found(N, files)
+def test_entry_file_without_a_start_script(files: dict[str, str], start: str) -> None:
+    profile = detect(DETECTOR, files)
     assert (profile.start_command, profile.runnable) == (start, True)
-    # Where no manager of the project's own packages takes it away again.
-    adds = 'RUN ["npm", "install", "--global", "tsx"]\nWORKDIR /app' in (profile.recipe or "").split("\n\n")[-1]
-    assert adds == start.startswith("tsx ")
+    # Installed globally, so that pruning the project's packages doesn't remove it.
+    installs_tsx = (
+        'RUN ["npm", "install", "--global", "tsx"]\nWORKDIR /app'
+        in (profile.generated_dockerfile or "").split("\n\n")[-1]
+    )
+    assert installs_tsx == start.startswith("tsx ")
 
 
-def test_a_worker_beside_the_server() -> None:
+def test_worker_script_becomes_a_worker() -> None:
     files = project(EXPRESS, "express", "bullmq", scripts={"start": "node index.js", "worker": "node worker.js"})
-    profile = found(N, files | {"worker.js": "new Worker('q')"})
+    profile = detect(DETECTOR, files | {"worker.js": "new Worker('q')"})
     assert [(w.kind, w.start_command, w.ports) for w in profile.workers] == [("worker", "npm run worker", ())]
 
 
 @pytest.mark.parametrize(
-    ("start", "kind", "opened"),
+    ("start", "kind", "expected_port"),
     [
         ("node worker.js", "worker", None),
         ("npm run worker", "worker", None),
@@ -424,120 +462,125 @@ def test_a_worker_beside_the_server() -> None:
         ("npx prisma migrate deploy", "job", None),
     ],
 )
-def test_a_declared_command_decides(start: str, kind: str, opened: int | None) -> None:
+def test_declared_command_determines_kind_and_port(start: str, kind: str, expected_port: int | None) -> None:
     files = project(EXPRESS, "express", scripts={"start": "node index.js", "worker": "node worker.js"})
-    profile = found(N, files, start=start)
-    assert (profile.kind, profile.start_command, port(profile)) == (kind, start, opened)
+    profile = detect(DETECTOR, files, start=start)
+    assert (profile.kind, profile.start_command, first_port(profile)) == (kind, start, expected_port)
 
 
 def workspace(**more: str) -> dict[str, str]:
     return {
-        "package.json": package(name="all", workspaces=["apps/*", "packages/*"]),
+        "package.json": package_json(name="all", workspaces=["apps/*", "packages/*"]),
         "package-lock.json": "{}",
-        "apps/api/package.json": package(
+        "apps/api/package.json": package_json(
             name="@all/api", scripts={"start": "node index.js"}, dependencies={"express": "4"}
         ),
         "apps/api/index.js": EXPRESS,
-        "packages/lib/package.json": package(name="@all/lib", main="index.js"),
+        "packages/lib/package.json": package_json(name="@all/lib", main="index.js"),
         "packages/lib/index.js": "module.exports = 1\n",
         **more,
     }
 
 
 def test_members_of_a_workspace_are_built_from_its_root() -> None:
-    profile = found(N, workspace(), "apps/api")
-    recipe = profile.recipe or ""
+    profile = detect(DETECTOR, workspace(), "apps/api")
+    dockerfile = profile.generated_dockerfile or ""
     assert (profile.root, profile.context) == ("apps/api", ".")
-    assert 'COPY ["packages/lib/package.json", "packages/lib/package.json"]' in recipe
-    assert "npm ci" in recipe
-    assert "WORKDIR /app/apps/api" in recipe
+    assert 'COPY ["packages/lib/package.json", "packages/lib/package.json"]' in dockerfile
+    assert "npm ci" in dockerfile
+    assert "WORKDIR /app/apps/api" in dockerfile
 
 
 def test_the_root_of_a_workspace_and_its_libraries_do_not_run() -> None:
     def runs(root: str) -> bool:
-        profile: Profile = found(N, workspace(), root)
+        profile: ProjectProfile = detect(DETECTOR, workspace(), root)
         return profile.runnable
 
     assert [runs("."), runs("packages/lib"), runs("apps/api")] == [False, False, True]
 
 
-def test_pnpm_builds_what_a_member_depends_on_first() -> None:
+def test_pnpm_builds_workspace_dependencies_first() -> None:
     files = workspace(
         **{"pnpm-workspace.yaml": "packages:\n  - 'apps/*'\n", "pnpm-lock.yaml": "lockfileVersion: '9.0'"}
     )
-    files["apps/api/package.json"] = package(name="@all/api", scripts={"start": "node i.js", "build": "tsc"})
-    assert '"pnpm", "--filter", "@all/api...", "run", "build"' in (found(N, files, "apps/api").recipe or "")
+    files["apps/api/package.json"] = package_json(name="@all/api", scripts={"start": "node i.js", "build": "tsc"})
+    assert '"pnpm", "--filter", "@all/api...", "run", "build"' in (
+        detect(DETECTOR, files, "apps/api").generated_dockerfile or ""
+    )
 
 
 @pytest.mark.parametrize(
-    ("text", "place"), [("", ":1"), ('{"scripts": {}\n "type": "module"}', ":2"), ("[]", ""), ("null", "")]
+    ("text", "location"), [("", ":1"), ('{"scripts": {}\n "type": "module"}', ":2"), ("[]", ""), ("null", "")]
 )
-def test_broken_manifests(text: str, place: str) -> None:
-    with pytest.raises(InvalidComponent, match=r"package\.json can't be read") as refused:
-        found(N, {"package.json": text})
-    assert refused.value.where == f"package.json{place}"
+def test_broken_manifests(text: str, location: str) -> None:
+    with pytest.raises(InvalidComponent, match=r"package\.json can't be parsed") as error:
+        detect(DETECTOR, {"package.json": text})
+    assert error.value.where == f"package.json{location}"
 
 
 @pytest.mark.parametrize(
     "text", ['{"scripts": 5, "dependencies": ["a"], "workspaces": 7}', "\x00", '{"name": {{ name }}}']
 )
-def test_manifests_that_say_nothing(text: str) -> None:
-    profile = found(N, {"package.json": text})
+def test_unusable_manifest_is_not_runnable(text: str) -> None:
+    profile = detect(DETECTOR, {"package.json": text})
     assert not profile.runnable
     assert profile.start_command is None
 
 
-def test_a_published_package_alone_is_started_by_the_file_that_opens_a_port() -> None:
-    library = {"package.json": package(main="src/index.ts", files=["dist"]), "src/index.ts": "export const a = 1\n"}
-    profile = found(N, {**library, "server.js": "require('http').createServer().listen(7777)\n"})
-    assert (profile.start_command, port(profile), profile.language) == ("node server.js", 7777, "javascript")
-    assert not found(N, {**library, "server.js": "module.exports = 1\n"}).runnable
-    beside = {"other/package.json": "{}", "server.js": "require('http').createServer().listen(7777)\n"}
-    assert not found(N, {**library, **beside}).runnable
+def test_sole_published_package_starts_the_file_that_opens_a_port() -> None:
+    library = {
+        "package.json": package_json(main="src/index.ts", files=["dist"]),
+        "src/index.ts": "export const a = 1\n",
+    }
+    profile = detect(DETECTOR, {**library, "server.js": "require('http').createServer().listen(7777)\n"})
+    assert (profile.start_command, first_port(profile), profile.language) == ("node server.js", 7777, "javascript")
+    assert not detect(DETECTOR, {**library, "server.js": "module.exports = 1\n"}).runnable
+    other_package = {"other/package.json": "{}", "server.js": "require('http').createServer().listen(7777)\n"}
+    assert not detect(DETECTOR, {**library, **other_package}).runnable
 
 
 @pytest.mark.parametrize("line", ["const db = require('mongoose')", "import {\n  connect,\n} from 'mongoose'"])
-def test_what_the_code_loads_stays_wherever_the_manifest_lists_it(line: str) -> None:
+def test_keeps_dev_dependency_imported_at_run_time(line: str) -> None:
     files = project(f"{line}\n{EXPRESS}", "express", devDependencies={"mongoose": "8", "eslint": "9"})
-    profile = found(N, files)
-    assert "--omit=dev" not in (profile.recipe or "")
+    profile = detect(DETECTOR, files)
+    assert "--omit=dev" not in (profile.generated_dockerfile or "")
     assert "mongoose" in profile.dependencies
 
 
-def test_a_program_of_nest_is_built_where_no_script_says_so() -> None:
+def test_nestjs_is_built_without_a_build_script() -> None:
     files = project("await app.listen(3000)", "@nestjs/core", scripts={"start": "nest start --watch"})
-    assert 'RUN ["npx", "nest", "build"]' in (found(N, files).recipe or "")
+    assert 'RUN ["npx", "nest", "build"]' in (detect(DETECTOR, files).generated_dockerfile or "")
 
 
-def test_settings_that_a_function_of_the_program_is_asked_for() -> None:
+def test_detects_variables_read_by_a_helper_function() -> None:
     code = f"const url = getEnv('DATABASE_URL')\nconst name = getEnv(\"NAME\", 'shop')\n{EXPRESS}"
-    assert {v.name for v in found(N, project(code, "express")).env} >= {"DATABASE_URL", "NAME"}
+    assert {v.name for v in detect(DETECTOR, project(code, "express")).env} >= {"DATABASE_URL", "NAME"}
 
 
-def test_a_compiler_comes_where_a_package_is_not_there_compiled() -> None:
-    recipe = found(N, project(EXPRESS, "express", "bcrypt")).recipe or ""
-    assert "|| { apt-get update && apt-get install --yes --no-install-recommends python3 make g++ &&" in recipe
-    assert "g++" not in (found(N, project(EXPRESS, "express")).recipe or "")
+def test_native_addon_falls_back_to_compiling() -> None:
+    dockerfile = detect(DETECTOR, project(EXPRESS, "express", "bcrypt")).generated_dockerfile or ""
+    assert "|| { apt-get update && apt-get install --yes --no-install-recommends python3 make g++ &&" in dockerfile
+    assert "g++" not in (detect(DETECTOR, project(EXPRESS, "express")).generated_dockerfile or "")
 
 
 @pytest.mark.parametrize(
     ("release", "engines", "version"),
     [("4.0.3", "", 16), ("^3.4.1", "14.x", 16), ("4.0.3", ">=18", 22), ("5.0.1", "", 22), ("latest", "", 22)],
 )
-def test_tools_that_newer_versions_of_node_can_not_run_have_an_older_one(
-    release: str, engines: str, version: int
-) -> None:
-    said = {"engines": {"node": engines}} if engines else {}
-    manifest = package(scripts={"build": "react-scripts build"}, dependencies={"react-scripts": release}, **said)
-    recipe = found(N, {"package.json": manifest, "public/index.html": ""}).recipe or ""
-    assert recipe.startswith(f"FROM node:{version}-slim AS build\n")
+def test_legacy_build_tools_get_node_16(release: str, engines: str, version: int) -> None:
+    fields = {"engines": {"node": engines}} if engines else {}
+    manifest = package_json(
+        scripts={"build": "react-scripts build"}, dependencies={"react-scripts": release}, **fields
+    )
+    dockerfile = detect(DETECTOR, {"package.json": manifest, "public/index.html": ""}).generated_dockerfile or ""
+    assert dockerfile.startswith(f"FROM node:{version}-slim AS build\n")
 
 
-def test_a_build_that_tells_newer_versions_of_node_how_to_hash_has_one() -> None:
+def test_legacy_openssl_flag_keeps_current_node() -> None:
     scripts = {"build": "NODE_OPTIONS=--openssl-legacy-provider react-scripts build"}
-    manifest = package(scripts=scripts, dependencies={"react-scripts": "4.0.3"})
-    recipe = found(N, {"package.json": manifest, "public/index.html": ""}).recipe or ""
-    assert recipe.startswith("FROM node:22-slim AS build\n")
+    manifest = package_json(scripts=scripts, dependencies={"react-scripts": "4.0.3"})
+    dockerfile = detect(DETECTOR, {"package.json": manifest, "public/index.html": ""}).generated_dockerfile or ""
+    assert dockerfile.startswith("FROM node:22-slim AS build\n")
 
 
 @pytest.mark.parametrize(
@@ -549,45 +592,47 @@ def test_a_build_that_tells_newer_versions_of_node_how_to_hash_has_one() -> None
         ("nodemon src/a.js", "node src/a.js"),
     ],
 )
-def test_nobody_changes_code_that_runs(script: str, start: str) -> None:
-    manifest = package(scripts={"start": script}, dependencies={"express": "4"}, devDependencies={"ts-node": "10"})
-    text = found(N, {"package.json": manifest, "src/a.ts": "app.listen(3000)"}).recipe or ""
+def test_strips_nodemon(script: str, start: str) -> None:
+    manifest = package_json(
+        scripts={"start": script}, dependencies={"express": "4"}, devDependencies={"ts-node": "10"}
+    )
+    text = detect(DETECTOR, {"package.json": manifest, "src/a.ts": "app.listen(3000)"}).generated_dockerfile or ""
     assert text.rstrip().endswith(f"CMD {json.dumps(start.split())}")
     assert "--omit=dev" not in text
 
 
-def test_the_script_that_people_are_told_to_run() -> None:
+def test_uses_script_named_in_the_readme() -> None:
     scripts = {"dev": "node watch.js", "online": "webpack && node server/play.js"}
-    manifest = package(scripts=scripts, dependencies={"express": "4", "webpack-dev-server": "3"})
+    manifest = package_json(scripts=scripts, dependencies={"express": "4", "webpack-dev-server": "3"})
     server = {"package.json": manifest, "server/play.js": "require('express')().listen(4433)"}
-    told = found(N, {**server, "README.md": "`npm run dev` to work on it, `npm run online` to play"})
-    assert (told.start_command, port(told)) == ("npm run online", 4433)
+    profile = detect(DETECTOR, {**server, "README.md": "`npm run dev` to work on it, `npm run online` to play"})
+    assert (profile.start_command, first_port(profile)) == ("npm run online", 4433)
 
 
-@pytest.mark.parametrize(("wish", "version"), [("^4.14.1", 14), ("~6.0", 16), ("9", 22)])
-def test_node_is_as_old_as_its_compiled_styles_need(wish: str, version: int) -> None:
-    manifest = package(scripts={"start": "node a.js"}, dependencies={"express": "4", "node-sass": wish})
-    text = found(N, {"package.json": manifest, "a.js": "app.listen(3000)"}).recipe or ""
+@pytest.mark.parametrize(("version_range", "version"), [("^4.14.1", 14), ("~6.0", 16), ("9", 22)])
+def test_node_version_follows_node_sass(version_range: str, version: int) -> None:
+    manifest = package_json(scripts={"start": "node a.js"}, dependencies={"express": "4", "node-sass": version_range})
+    text = detect(DETECTOR, {"package.json": manifest, "a.js": "app.listen(3000)"}).generated_dockerfile or ""
     assert text.startswith(f"FROM node:{version}-slim")
 
 
-def test_an_empty_manifest_in_a_site_is_a_part_of_it() -> None:
-    site = package(scripts={"build": "gatsby build"}, dependencies={"gatsby": "5"})
+def test_empty_manifest_inside_a_site_is_not_runnable() -> None:
+    site = package_json(scripts={"build": "gatsby build"}, dependencies={"gatsby": "5"})
     files = {"package.json": site, "plugins/links/package.json": "{}", "plugins/links/index.js": "exports.a = 1"}
-    part = ask(N, files, "plugins/links")
+    part = try_detect(DETECTOR, files, "plugins/links")
     assert part
     assert not part.runnable
 
 
-def test_a_server_of_bun_with_a_type() -> None:
+def test_bun_serve_with_a_type_argument() -> None:
     code = "const server = Bun.serve<Data>({\n  port: 4567,\n  fetch() {},\n})\n"
-    files = {"package.json": package(scripts={"start": "bun index.ts"}), "bun.lock": "", "index.ts": code}
-    assert port(found(N, files)) == 4567
+    files = {"package.json": package_json(scripts={"start": "bun index.ts"}), "bun.lock": "", "index.ts": code}
+    assert first_port(detect(DETECTOR, files)) == 4567
 
 
-def test_the_server_of_an_old_template_is_for_its_developers() -> None:
+def test_ignores_dev_server_of_the_vue_webpack_template() -> None:
     scripts = {"start": "node build/dev-server.js", "build": "node build/build.js"}
     tools = {"express": "4", "html-webpack-plugin": "2", "webpack-dev-middleware": "1"}
-    manifest = package(scripts=scripts, dependencies={"vue": "2"}, devDependencies=tools)
-    profile = found(N, {"package.json": manifest, "build/dev-server.js": "require('express')().listen(8080)"})
+    manifest = package_json(scripts=scripts, dependencies={"vue": "2"}, devDependencies=tools)
+    profile = detect(DETECTOR, {"package.json": manifest, "build/dev-server.js": "require('express')().listen(8080)"})
     assert (profile.kind, profile.framework) == ("static", "webpack")

@@ -2,12 +2,21 @@ import json
 
 import pytest
 
-from iarnet.analysis.ecosystems.python.detector import Python
+from iarnet.analysis.ecosystems.python.detector import PythonDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
-from tests.unit.analysis.ecosystems.recognising import ask, clue, codes, found, given, optional, port, required
+from iarnet.analysis.memory_tree import MemoryTree
+from tests.unit.analysis.ecosystems.detection import (
+    detect,
+    env_values,
+    evidence_for,
+    first_port,
+    optional_env,
+    required_env,
+    try_detect,
+    warning_codes,
+)
 
-P = Python()
+DETECTOR = PythonDetector()
 FLASK = "from flask import Flask\napp = Flask(__name__)\n"
 FASTAPI = "from fastapi import FastAPI\napp = FastAPI()\n"
 
@@ -22,12 +31,12 @@ FASTAPI = "from fastapi import FastAPI\napp = FastAPI()\n"
         {"lib.py": "x = 1"},
     ],
 )
-def test_folders_of_another_kind(files: dict[str, str]) -> None:
-    assert ask(P, files) is None
+def test_ignores_other_directories(files: dict[str, str]) -> None:
+    assert try_detect(DETECTOR, files) is None
 
 
 @pytest.mark.parametrize(
-    ("files", "framework", "kind", "start", "opened"),
+    ("files", "framework", "kind", "start", "expected_port"),
     [
         (
             {"requirements.txt": "fastapi\n", "main.py": FASTAPI},
@@ -101,21 +110,23 @@ def test_folders_of_another_kind(files: dict[str, str]) -> None:
         ({"shop/__main__.py": "from . import x\n", "requirements.txt": ""}, None, "job", "python -m shop", None),
     ],
 )  # fmt: skip
-def test_what_runs(files: dict[str, str], framework: str | None, kind: str, start: str, opened: int | None) -> None:
-    profile = found(P, files)
+def test_detects_framework_and_start_command(
+    files: dict[str, str], framework: str | None, kind: str, start: str, expected_port: int | None
+) -> None:
+    profile = detect(DETECTOR, files)
     assert profile.runnable
     assert (profile.framework, profile.kind, profile.start_command) == (framework, kind, start)
-    assert port(profile) == opened
+    assert first_port(profile) == expected_port
 
 
-def test_an_application_whose_factory_is_told_something() -> None:
+def test_application_from_a_factory_with_arguments() -> None:
     files = {
         "requirements.txt": "-r requirements/web.txt\n",
         "requirements/web.txt": "flask\n",
         "shop.py": "from app import create_app\napp = create_app('production')\n",
         "app/__init__.py": "from flask import Flask\ndef create_app(name):\n    app = Flask(name)\n    return app\n",
     }
-    profile = found(P, files)
+    profile = detect(DETECTOR, files)
     assert (profile.framework, profile.start_command) == ("flask", "gunicorn --bind 0.0.0.0:8000 shop:app")
 
 
@@ -130,69 +141,69 @@ def django(settings: str = "", **more: str) -> dict[str, str]:
 
 
 def test_django_migrates_and_then_serves() -> None:
-    profile = found(P, django())
+    profile = detect(DETECTOR, django())
     assert profile.framework == "django"
     assert profile.start_command == (
         "python manage.py migrate --noinput && gunicorn --bind 0.0.0.0:8000 shop.wsgi:application"
     )
-    assert "&& exec gunicorn" in (profile.recipe or "")
-    assert clue(profile, "framework") == ("django", "manage.py", 3)
+    assert "&& exec gunicorn" in (profile.generated_dockerfile or "")
+    assert evidence_for(profile, "framework") == ("django", "manage.py", 3)
 
 
-def test_django_without_another_entry_is_served_by_that_for_asgi() -> None:
+def test_django_without_wsgi_module_uses_asgi() -> None:
     files = {name: text for name, text in django(**{"shop/asgi.py": ""}).items() if name != "shop/wsgi.py"}
-    start = found(P, files).start_command or ""
+    start = detect(DETECTOR, files).start_command or ""
     assert start.endswith("uvicorn --host 0.0.0.0 --port 8000 shop.asgi:application")
 
 
-def test_django_is_served_where_it_chooses_its_settings_itself() -> None:
+def test_django_with_computed_settings_module() -> None:
     chosen = "chosen = 'shop.a' if 'X' in os.environ else 'shop.b'\nos.environ['DJANGO_SETTINGS_MODULE'] = chosen\n"
-    profile = found(P, django(**{"manage.py": f"import os\n{chosen}"}))
+    profile = detect(DETECTOR, django(**{"manage.py": f"import os\n{chosen}"}))
     assert (profile.start_command or "").endswith("gunicorn --bind 0.0.0.0:8000 shop.wsgi:application")
 
 
-def test_django_collects_static_files_where_it_has_a_folder_for_them() -> None:
-    profile = found(P, django("STATIC_ROOT = 'x'\n"))
+def test_django_runs_collectstatic_with_static_root() -> None:
+    profile = detect(DETECTOR, django("STATIC_ROOT = 'x'\n"))
     assert (profile.start_command or "").startswith("python manage.py collectstatic --noinput; ")
 
 
-def test_before_a_declared_server_of_django_comes_what_platforms_do_by_themselves() -> None:
+def test_declared_django_server_gets_collectstatic_and_migrate() -> None:
     static = django("STATIC_ROOT = 'x'\n")
     both = '"python manage.py collectstatic --noinput; python manage.py migrate --noinput; exec gunicorn shop.wsgi"'
-    assert both in (found(P, static, start="gunicorn shop.wsgi").recipe or "")
-    released = static | {"Procfile": "# migrate\nrelease: ./manage.py migrate\nweb: gunicorn shop.wsgi\n"}
+    assert both in (detect(DETECTOR, static, start="gunicorn shop.wsgi").generated_dockerfile or "")
+    with_release = static | {"Procfile": "# migrate\nrelease: ./manage.py migrate\nweb: gunicorn shop.wsgi\n"}
     assert '"python manage.py collectstatic --noinput; exec gunicorn shop.wsgi"' in (
-        found(P, released, start="gunicorn shop.wsgi").recipe or ""
+        detect(DETECTOR, with_release, start="gunicorn shop.wsgi").generated_dockerfile or ""
     )
-    assert "manage.py" not in (found(P, static, start="celery -A shop worker").recipe or "")
+    assert "manage.py" not in (detect(DETECTOR, static, start="celery -A shop worker").generated_dockerfile or "")
 
 
-def test_django_in_a_folder_and_with_channels() -> None:
+def test_django_in_a_subdirectory_with_channels() -> None:
     files = {f"backend/{name}": text for name, text in django(**{"shop/asgi.py": ""}).items()}
     files["requirements.txt"] = "django\nchannels\n"
     del files["backend/requirements.txt"]
-    start = found(P, files).start_command or ""
+    start = detect(DETECTOR, files).start_command or ""
     assert start.startswith("cd backend && ")
     assert start.endswith("uvicorn --host 0.0.0.0 --port 8000 shop.asgi:application")
 
 
-def test_a_worker_beside_the_server() -> None:
+def test_celery_worker_and_beat_next_to_the_server() -> None:
     files = {
         "requirements.txt": "fastapi\ncelery[redis]\n",
         "main.py": FASTAPI,
         "jobs.py": "from celery import Celery\nqueue = Celery('x')\nqueue.conf.beat_schedule = {}\n",
     }
-    profile = found(P, files)
+    profile = detect(DETECTOR, files)
     assert [worker.start_command for worker in profile.workers] == [
         "celery -A jobs:queue worker --loglevel INFO",
         "celery -A jobs:queue beat --loglevel INFO --schedule /tmp/celerybeat-schedule",
     ]
     assert {worker.kind for worker in profile.workers} == {"worker"}
-    assert all(worker.ports == () and worker.recipe for worker in profile.workers)
+    assert all(worker.ports == () and worker.generated_dockerfile for worker in profile.workers)
     assert {"celery", "celery[redis]"} <= profile.dependencies
 
 
-READS = """
+ENV_READS = """
 import os
 from os import environ, getenv as g
 import environ as e
@@ -236,19 +247,27 @@ if STORED or SOLD:
 """
 
 
-def test_settings_that_the_code_reads() -> None:
-    profile = found(P, {"requirements.txt": "", "main.py": READS})
-    assert required(profile) == {"REQUIRED", "DECOUPLED", "ENVIRON", "DATABASE_URL", "SHOP_URL", "OTHER", "DEMANDED"}
-    assert optional(profile) == {
+def test_detects_environment_variables() -> None:
+    profile = detect(DETECTOR, {"requirements.txt": "", "main.py": ENV_READS})
+    assert required_env(profile) == {
+        "REQUIRED",
+        "DECOUPLED",
+        "ENVIRON",
+        "DATABASE_URL",
+        "SHOP_URL",
+        "OTHER",
+        "DEMANDED",
+    }
+    assert optional_env(profile) == {
         "OPTIONAL", "DEFAULTED", "DECOUPLED_DEFAULT", "DEBUG", "ENVIRON_INT", "PRESENT", "SHOP_SIZE", "SHOP_LISTED",
         "EXTRA", "SPARED", "PURGE", "CLEAR", "PURGED", "MAILS",
         "MAIL_HOST", "STORED", "SOLD", "BUCKET",
     }  # fmt: skip
-    assert clue(profile, "env.DEFAULTED") == ("some text", "main.py", 11)
-    assert clue(profile, "env.SHOP_SIZE") == ("5", "main.py", 31)
+    assert evidence_for(profile, "env.DEFAULTED") == ("some text", "main.py", 11)
+    assert evidence_for(profile, "env.SHOP_SIZE") == ("5", "main.py", 31)
 
 
-GROUPS = """from pydantic import BaseModel
+NESTED_SETTINGS = """from pydantic import BaseModel
 from pydantic_settings import BaseSettings, SettingsConfigDict
 
 class Database(BaseModel):
@@ -262,22 +281,22 @@ class Settings(BaseSettings):
 """
 
 
-def test_settings_in_groups() -> None:
+def test_nested_pydantic_settings() -> None:
     files = {
         "requirements.txt": "fastapi\npsycopg\n",
-        "main.py": f"{GROUPS}from fastapi import FastAPI\napp = FastAPI()\n",
+        "main.py": f"{NESTED_SETTINGS}from fastapi import FastAPI\napp = FastAPI()\n",
     }
-    profile = found(P, files)
-    assert required(profile) == {"SHOP_DATABASE__PASSWORD"}
-    assert optional(profile) == {"SHOP_DATABASE__HOSTNAME", "SHOP_LEVEL"}
+    profile = detect(DETECTOR, files)
+    assert required_env(profile) == {"SHOP_DATABASE__PASSWORD"}
+    assert optional_env(profile) == {"SHOP_DATABASE__HOSTNAME", "SHOP_LEVEL"}
     compose = "services: {db: {image: 'postgres:17', environment: [POSTGRES_PASSWORD=p]}, web: {build: .}}"
     image = {"Dockerfile": "FROM python\nCOPY . .\nCMD fastapi run\n", "compose.yaml": compose}
     web = next(each for each in analyze(MemoryTree(files | image)).components if each.name == "web")
-    told = {variable.name: variable.value for variable in web.env}
-    assert (told["SHOP_DATABASE__HOSTNAME"], told["SHOP_DATABASE__PASSWORD"]) == ("db", "p")
+    values = {variable.name: variable.value for variable in web.env}
+    assert (values["SHOP_DATABASE__HOSTNAME"], values["SHOP_DATABASE__PASSWORD"]) == ("db", "p")
 
 
-def test_only_what_the_started_program_imports_counts() -> None:
+def test_scans_only_files_that_the_entry_point_imports() -> None:
     files = {
         "requirements.txt": "flask\n",
         "web.py": "import store\n" + FLASK,
@@ -285,17 +304,17 @@ def test_only_what_the_started_program_imports_counts() -> None:
         "settings_.py": "import os\nURL = os.environ['REDIS_URL']\nIMAGES_OWN = os.environ['PYTHON_VERSION']\n",
         "worker.py": "import os, time\nQ = os.environ['QUEUE']\nwhile True:\n    time.sleep(1)\n",
     }
-    assert required(found(P, files)) == {"REDIS_URL"}
-    worker = found(P, files, start="python worker.py")
+    assert required_env(detect(DETECTOR, files)) == {"REDIS_URL"}
+    worker = detect(DETECTOR, files, start="python worker.py")
     assert (worker.kind, worker.framework, worker.ports) == ("worker", None, ())
-    assert required(worker) == {"QUEUE"}
-    web = found(P, files, start="gunicorn web:app --bind 0.0.0.0:$PORT")
-    assert required(web) == {"REDIS_URL"}
-    assert given(web) == {"PORT": "8000"}
+    assert required_env(worker) == {"QUEUE"}
+    web = detect(DETECTOR, files, start="gunicorn web:app --bind 0.0.0.0:$PORT")
+    assert required_env(web) == {"REDIS_URL"}
+    assert env_values(web) == {"PORT": "8000"}
 
 
 @pytest.mark.parametrize(
-    ("start", "kind", "opened"),
+    ("start", "kind", "expected_port"),
     [
         ("uvicorn main:app --host 0.0.0.0 --port 9001", "api", 9001),
         ("gunicorn -b :9002 main:app", "api", 9002),
@@ -307,21 +326,21 @@ def test_only_what_the_started_program_imports_counts() -> None:
         ("python -m other", "job", None),
     ],
 )
-def test_a_declared_command_decides(start: str, kind: str, opened: int | None) -> None:
+def test_declared_command_determines_kind_and_port(start: str, kind: str, expected_port: int | None) -> None:
     files = {"requirements.txt": "fastapi\n", "main.py": FASTAPI, "other.py": "print(1)\n"}
-    profile = found(P, files, start=start)
-    assert (profile.kind, profile.start_command, port(profile)) == (kind, start, opened)
+    profile = detect(DETECTOR, files, start=start)
+    assert (profile.kind, profile.start_command, first_port(profile)) == (kind, start, expected_port)
 
 
-def test_a_path_of_the_image_means_the_file_of_the_tree() -> None:
+def test_image_path_resolves_to_a_repository_file() -> None:
     files = {"requirements.txt": "", "serve.py": "import os\nfrom http.server import HTTPServer\n"
              "HTTPServer(('', int(os.environ.get('PORT', '8066'))), None).serve_forever()\n"}  # fmt: skip
-    profile = found(P, files, start="python /usr/src/app/serve.py")
-    assert (port(profile), given(profile)) == (8066, {"PORT": "8066"})
+    profile = detect(DETECTOR, files, start="python /usr/src/app/serve.py")
+    assert (first_port(profile), env_values(profile)) == (8066, {"PORT": "8066"})
 
 
 @pytest.mark.parametrize(
-    ("code", "opened"),
+    ("code", "expected_port"),
     [
         ("uvicorn.run(app, port=8011)", 8011),
         ("uvicorn.run(app, port=int(os.environ.get('PORT', 8012)))", 8012),
@@ -334,14 +353,19 @@ def test_a_path_of_the_image_means_the_file_of_the_tree() -> None:
         ("uvicorn.run(app, port=99999999999)", 8000),
     ],
 )  # fmt: skip
-def test_ports_in_code(code: str, opened: int) -> None:
+def test_ports_in_code(code: str, expected_port: int) -> None:
     head = "import os, uvicorn, pydantic_settings as ps\n" + FASTAPI
-    assert port(found(P, {"requirements.txt": "fastapi\n", "main.py": head + code + "\n"})) == opened
+    assert (
+        first_port(detect(DETECTOR, {"requirements.txt": "fastapi\n", "main.py": head + code + "\n"}))
+        == expected_port
+    )
 
 
-def test_a_server_on_loopback_is_pointed_out() -> None:
-    profile = found(P, {"requirements.txt": "flask\n", "app.py": FLASK + "app.run()\n"}, start="python app.py")
-    assert codes(profile) == ["loopback"]
+def test_warns_about_loopback_listener() -> None:
+    profile = detect(
+        DETECTOR, {"requirements.txt": "flask\n", "app.py": FLASK + "app.run()\n"}, start="python app.py"
+    )
+    assert warning_codes(profile) == ["loopback"]
     assert profile.warnings[0].line == 3
 
 
@@ -357,7 +381,7 @@ def test_a_server_on_loopback_is_pointed_out() -> None:
     ],
 )
 def test_health_routes(code: str, path: str | None) -> None:
-    profile = found(P, {"requirements.txt": "fastapi\n", "main.py": FASTAPI + code})
+    profile = detect(DETECTOR, {"requirements.txt": "fastapi\n", "main.py": FASTAPI + code})
     assert (profile.health.path if profile.health else None) == path
 
 
@@ -376,29 +400,31 @@ def test_health_routes(code: str, path: str | None) -> None:
     ],
 )  # fmt: skip
 def test_dependencies(files: dict[str, str], names: set[str]) -> None:
-    assert found(P, {**files, "main.py": "print(1)\n"}).dependencies == names
+    assert detect(DETECTOR, {**files, "main.py": "print(1)\n"}).dependencies == names
 
 
 @pytest.mark.parametrize("name", ["requirements.d/dev.txt", "requirements-test.txt", "requirements/docs.txt"])
-def test_requirements_of_developers_are_not_those_of_the_program(name: str) -> None:
+def test_ignores_development_requirements_if_others_exist(name: str) -> None:
     declared = "[project]\nname = 'a'\ndependencies = ['flask']\n"
-    profile = found(P, {"pyproject.toml": declared, name: "tox\n", "app.py": FLASK})
-    assert '"pip", "install", "flask"' in (profile.recipe or "")
-    assert f'"--requirement", "{name}"' in (found(P, {name: "flask\n", "app.py": FLASK}).recipe or "")
+    profile = detect(DETECTOR, {"pyproject.toml": declared, name: "tox\n", "app.py": FLASK})
+    assert '"pip", "install", "flask"' in (profile.generated_dockerfile or "")
+    assert f'"--requirement", "{name}"' in (
+        detect(DETECTOR, {name: "flask\n", "app.py": FLASK}).generated_dockerfile or ""
+    )
 
 
-def test_a_version_that_git_would_tell_is_given() -> None:
+def test_sets_placeholder_for_scm_version() -> None:
     built = "[build-system]\nrequires = ['setuptools>=77', 'setuptools_scm[toml]>=6.2']\n[project]\nname = 'a'\n"
-    recipe = found(P, {"pyproject.toml": built, "src/a/app.py": FLASK}).recipe or ""
-    assert recipe.index('ENV SETUPTOOLS_SCM_PRETEND_VERSION="0.0.0"') < recipe.index('"--no-deps", "."')
-    assert "SCM" not in (found(P, {"pyproject.toml": built, "app.py": FLASK}).recipe or "")
+    dockerfile = detect(DETECTOR, {"pyproject.toml": built, "src/a/app.py": FLASK}).generated_dockerfile or ""
+    assert dockerfile.index('ENV SETUPTOOLS_SCM_PRETEND_VERSION="0.0.0"') < dockerfile.index('"--no-deps", "."')
+    assert "SCM" not in (detect(DETECTOR, {"pyproject.toml": built, "app.py": FLASK}).generated_dockerfile or "")
 
 
-def test_without_a_manifest_the_imports_say_what_is_needed() -> None:
-    profile = found(P, {"app.py": "import yaml, json, mine\n" + FLASK, "mine.py": ""})
+def test_infers_dependencies_from_imports_without_a_manifest() -> None:
+    profile = detect(DETECTOR, {"app.py": "import yaml, json, mine\n" + FLASK, "mine.py": ""})
     assert profile.dependencies == {"flask", "pyyaml"}
-    assert codes(profile) == ["no-manifest"]
-    assert '"pip", "install", "flask", "pyyaml"' in (profile.recipe or "")
+    assert warning_codes(profile) == ["no-manifest"]
+    assert '"pip", "install", "flask", "pyyaml"' in (profile.generated_dockerfile or "")
 
 
 @pytest.mark.parametrize(
@@ -417,32 +443,36 @@ def test_without_a_manifest_the_imports_say_what_is_needed() -> None:
     ],
 )
 def test_versions(files: dict[str, str], version: str) -> None:
-    profile = found(P, {"main.py": "print(1)\n", **files})
-    assert (profile.recipe or "").startswith(f"FROM python:{version}-slim AS build\n")
+    profile = detect(DETECTOR, {"main.py": "print(1)\n", **files})
+    assert (profile.generated_dockerfile or "").startswith(f"FROM python:{version}-slim AS build\n")
 
 
-def test_a_version_that_there_is_no_image_of_is_pointed_out() -> None:
-    assert codes(found(P, {"main.py": "print(1)\n", "requirements.txt": "", ".python-version": "3.6"})) == ["version"]
+def test_warns_about_version_without_a_base_image() -> None:
+    assert warning_codes(
+        detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": "", ".python-version": "3.6"})
+    ) == ["version"]
 
 
-def test_a_library_is_known_and_does_not_run() -> None:
+def test_library_is_not_runnable() -> None:
     files = {"pyproject.toml": "[project]\ndependencies = ['redis']\n", "shop/__init__.py": "x = 1\n"}
-    profile = found(P, files)
-    assert (profile.runnable, profile.recipe, profile.dependencies) == (False, None, {"redis"})
+    profile = detect(DETECTOR, files)
+    assert (profile.runnable, profile.generated_dockerfile, profile.dependencies) == (False, None, {"redis"})
 
 
-def test_folders_with_a_manifest_of_their_own_are_other_programs() -> None:
+def test_subdirectory_with_a_manifest_is_a_separate_project() -> None:
     files = {"requirements.txt": "", "api/requirements.txt": "fastapi", "api/main.py": FASTAPI, "lib.py": "x = 1\n"}
-    assert not found(P, files).runnable
-    assert found(P, files, "api").start_command == "uvicorn main:app --host 0.0.0.0 --port 8000"
-    assert found(P, files, "api").context == "api"
+    assert not detect(DETECTOR, files).runnable
+    assert detect(DETECTOR, files, "api").start_command == "uvicorn main:app --host 0.0.0.0 --port 8000"
+    assert detect(DETECTOR, files, "api").context == "api"
 
 
-def test_the_recipe_adds_what_the_start_command_needs() -> None:
+def test_dockerfile_installs_the_server_package() -> None:
     files = {"requirements.txt": "fastapi\n", "main.py": FASTAPI}
-    recipe = found(P, files).recipe or ""
-    assert 'RUN ["pip", "install", "uvicorn[standard]"]' in recipe
-    assert "uvicorn[standard]" not in (found(P, {**files, "requirements.txt": "fastapi\nuvicorn\n"}).recipe or "")
+    dockerfile = detect(DETECTOR, files).generated_dockerfile or ""
+    assert 'RUN ["pip", "install", "uvicorn[standard]"]' in dockerfile
+    assert "uvicorn[standard]" not in (
+        detect(DETECTOR, {**files, "requirements.txt": "fastapi\nuvicorn\n"}).generated_dockerfile or ""
+    )
 
 
 @pytest.mark.parametrize(
@@ -456,29 +486,31 @@ def test_the_recipe_adds_what_the_start_command_needs() -> None:
         ({"pyproject.toml": "[project]\ndependencies = ['x>1']\n"}, '"pip", "install", "x>1"'),
     ],
 )
-def test_the_package_manager_and_its_lock_are_honoured(files: dict[str, str], step: str) -> None:
-    recipe = found(P, {"main.py": "print(1)\n", **files}).recipe or ""
-    assert step in recipe
-    assert recipe.index(step) < recipe.index("COPY --chown=10001:10001 . .")
+def test_uses_package_manager_of_the_lock_file(files: dict[str, str], step: str) -> None:
+    dockerfile = detect(DETECTOR, {"main.py": "print(1)\n", **files}).generated_dockerfile or ""
+    assert step in dockerfile
+    assert dockerfile.index(step) < dockerfile.index("COPY --chown=10001:10001 . .")
 
 
-def test_packages_that_need_the_distribution() -> None:
-    recipe = found(P, {"requirements.txt": "psycopg2\n", "main.py": "print(1)\n"}).recipe or ""
-    build, run = recipe.split("\n\n")
+def test_installs_system_libraries() -> None:
+    dockerfile = (
+        detect(DETECTOR, {"requirements.txt": "psycopg2\n", "main.py": "print(1)\n"}).generated_dockerfile or ""
+    )
+    build, run = dockerfile.split("\n\n")
     assert "libpq-dev" in build
     assert "libpq5" in run
     assert "libpq-dev" not in run
 
 
-def test_models_need_memory() -> None:
-    small = found(P, {"requirements.txt": "", "main.py": "print(1)\n"}).resources
-    large = found(P, {"requirements.txt": "torch\n", "main.py": "print(1)\n"}).resources
+def test_machine_learning_library_raises_memory() -> None:
+    small = detect(DETECTOR, {"requirements.txt": "", "main.py": "print(1)\n"}).resources
+    large = detect(DETECTOR, {"requirements.txt": "torch\n", "main.py": "print(1)\n"}).resources
     assert small
     assert large
     assert large.memory_bytes > 4 * small.memory_bytes
 
 
-def test_a_script_called_like_its_package_serves_it_where_the_readme_says() -> None:
+def test_launcher_script_uses_the_readme_port() -> None:
     files = {
         "requirements.txt": "flask",
         "shelf/__init__.py": "from flask import Flask\napp = Flask('shelf')\n",
@@ -486,44 +518,44 @@ def test_a_script_called_like_its_package_serves_it_where_the_readme_says() -> N
         "shelf.py": "from shelf.main import main\nif __name__ == '__main__': main()\n",
         "README.md": "Look at http://localhost:8093 or http://localhost:8093/feed, not at https://example.org:1.\n",
     }
-    profile = found(P, files)
-    assert (profile.start_command, port(profile)) == ("python shelf.py", 8093)
+    profile = detect(DETECTOR, files)
+    assert (profile.start_command, first_port(profile)) == ("python shelf.py", 8093)
     del files["shelf.py"]
-    assert found(P, files).start_command == "gunicorn --bind 0.0.0.0:8000 shelf:app"
+    assert detect(DETECTOR, files).start_command == "gunicorn --bind 0.0.0.0:8000 shelf:app"
 
 
 @pytest.mark.parametrize(
-    ("hosts", "told"), [("['.shop.example', '127.0.0.1']", True), ("['*']", False), ("[]", True)]
+    ("hosts", "warns"), [("['.shop.example', '127.0.0.1']", True), ("['*']", False), ("[]", True)]
 )
-def test_hosts_for_which_alone_django_answers_are_told(hosts: str, told: bool) -> None:
+def test_warns_about_fixed_allowed_hosts(hosts: str, warns: bool) -> None:
     files = {
         "requirements.txt": "django",
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
         "shop/settings.py": f"import os\nKEY = os.environ.get('KEY')\nALLOWED_HOSTS = {hosts}\n",
     }
-    assert ("hosts" in codes(found(P, files))) is told
+    assert ("hosts" in warning_codes(detect(DETECTOR, files))) is warns
 
 
-def test_a_server_of_django_is_told_its_settings_where_its_entry_does_not_say_them() -> None:
+def test_sets_django_settings_module_if_wsgi_does_not() -> None:
     files = {
         "requirements.txt": "django",
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings.base')",
         "shop/wsgi.py": "application = get_wsgi_application()",
     }
-    assert given(found(P, files)) == {"DJANGO_SETTINGS_MODULE": "shop.settings.base"}
-    unsaid = {**files, "manage.py": "", "shop/settings/base.py": "", "shop/settings/test.py": ""}
-    assert given(found(P, unsaid)) == {"DJANGO_SETTINGS_MODULE": "shop.settings.base"}
+    assert env_values(detect(DETECTOR, files)) == {"DJANGO_SETTINGS_MODULE": "shop.settings.base"}
+    implicit = {**files, "manage.py": "", "shop/settings/base.py": "", "shop/settings/test.py": ""}
+    assert env_values(detect(DETECTOR, implicit)) == {"DJANGO_SETTINGS_MODULE": "shop.settings.base"}
     files["shop/wsgi.py"] = "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings.live')"
-    assert given(found(P, files)) == {}
+    assert env_values(detect(DETECTOR, files)) == {}
 
 
-def test_of_the_pages_of_streamlit_the_one_that_people_are_told_to_start() -> None:
+def test_streamlit_starts_the_file_named_in_the_readme() -> None:
     files = {"requirements.txt": "streamlit\n", "shop/front.py": "import shop.view\n"}
     files |= {
         "shop/view.py": "import streamlit as st\n",
         "README.md": "```\nstreamlit run my-clone/shop/front.py\n```\n",
     }
-    assert (found(P, files).start_command or "").startswith("streamlit run shop/front.py ")
+    assert (detect(DETECTOR, files).start_command or "").startswith("streamlit run shop/front.py ")
 
 
 @pytest.mark.parametrize(
@@ -537,14 +569,19 @@ def test_of_the_pages_of_streamlit_the_one_that_people_are_told_to_start() -> No
         ("numpy==2.3.0\n", "3.12"),
     ],
 )
-def test_python_is_as_old_as_the_packages_need(lines: str, version: str) -> None:
-    text = found(P, {"main.py": "print(1)\n", "requirements.txt": lines}).recipe or ""
+def test_python_version_has_wheels_for_pinned_packages(lines: str, version: str) -> None:
+    text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines}).generated_dockerfile or ""
     assert text.startswith(f"FROM python:{version}-slim AS build\n")
-    told = found(P, {"main.py": "print(1)\n", "requirements.txt": lines, ".python-version": "3.10"}).recipe or ""
-    assert told.startswith("FROM python:3.10-slim"), "who says it knows it"
+    pinned = (
+        detect(
+            DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines, ".python-version": "3.10"}
+        ).generated_dockerfile
+        or ""
+    )
+    assert pinned.startswith("FROM python:3.10-slim"), "an explicit version takes precedence"
 
 
-MADE = """
+GRADIO_FACTORY = """
 import gradio as gr
 
 def create():
@@ -558,17 +595,17 @@ if __name__ == "__main__":
 """
 
 
-def test_a_page_of_gradio_that_a_function_makes() -> None:
-    profile = found(P, {"requirements.txt": "gradio\n", "app.py": MADE})
-    assert (profile.framework, profile.kind, port(profile)) == ("gradio", "web", 7860)
+def test_gradio_ui_from_a_factory() -> None:
+    profile = detect(DETECTOR, {"requirements.txt": "gradio\n", "app.py": GRADIO_FACTORY})
+    assert (profile.framework, profile.kind, first_port(profile)) == ("gradio", "web", 7860)
 
 
-def test_a_page_of_gradio_beside_its_server() -> None:
+def test_gradio_ui_is_a_separate_process_unless_mounted() -> None:
     server = "from fastapi import FastAPI\napp = FastAPI()\n"
-    both = {"requirements.txt": "gradio\nfastapi\n", "server.py": server, "ui.py": MADE}
-    assert [worker.start_command for worker in found(P, both).workers] == ["python ui.py"]
+    both = {"requirements.txt": "gradio\nfastapi\n", "server.py": server, "ui.py": GRADIO_FACTORY}
+    assert [worker.start_command for worker in detect(DETECTOR, both).workers] == ["python ui.py"]
     one = {**both, "server.py": f"{server}import gradio\ngradio.mount_gradio_app(app, page, path='/ui')\n"}
-    assert found(P, one).workers == ()
+    assert detect(DETECTOR, one).workers == ()
 
 
 @pytest.mark.parametrize(
@@ -581,15 +618,15 @@ def test_a_page_of_gradio_beside_its_server() -> None:
         ("flask\npandas>=1.0\n", []),
     ],
 )
-def test_neighbours_of_pinned_packages_are_as_old(lines: str, added: list[str]) -> None:
-    text = found(P, {"main.py": "print(1)\n", "requirements.txt": lines}).recipe or ""
+def test_caps_dependencies_of_old_pinned_packages(lines: str, added: list[str]) -> None:
+    text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines}).generated_dockerfile or ""
     assert json.dumps(["pip", "install", "--requirement", "requirements.txt", *added]) in text
 
 
-def test_a_bot_that_waits_in_a_module_is_no_job() -> None:
+def test_bot_that_polls_in_an_imported_module_is_a_worker() -> None:
     bot = "def run():\n    application.run_polling()\n"
     files = {"requirements.txt": "python-telegram-bot\n", "src/main.py": "from bot.talk import run\nrun()\n"}
-    assert found(P, {**files, "src/bot/talk.py": bot}, start="python src/main.py").kind == "worker"
+    assert detect(DETECTOR, {**files, "src/bot/talk.py": bot}, start="python src/main.py").kind == "worker"
 
 
 @pytest.mark.parametrize(
@@ -600,24 +637,29 @@ def test_a_bot_that_waits_in_a_module_is_no_job() -> None:
         ("discord.py[voice]\n", "ffmpeg libopus0"),
     ],
 )
-def test_what_packages_call_is_there(lines: str, packages: str) -> None:
-    text = found(P, {"main.py": "print(1)\n", "requirements.txt": lines}).recipe or ""
+def test_installs_system_tools_that_packages_call(lines: str, packages: str) -> None:
+    text = detect(DETECTOR, {"main.py": "print(1)\n", "requirements.txt": lines}).generated_dockerfile or ""
     assert f"--no-install-recommends {packages} &&" in text.rpartition("\nFROM ")[2]
 
 
 SPACE = '---\ntitle: A\nsdk: {sdk}\nsdk_version: "4.44.1"\npython_version: 3.10\napp_file: page.py\n---\n# A\n'
 
 
-def test_a_space_has_what_its_head_says() -> None:
-    files = {"requirements.txt": "torch\n", "page.py": MADE, "app.py": "print(1)\n", "packages.txt": "ffmpeg\n# a\n"}
-    profile = found(P, {**files, "README.md": SPACE.format(sdk="gradio")})
-    assert (profile.start_command, port(profile)) == ("python page.py", 7860)
-    text = profile.recipe or ""
+def test_hugging_face_space_follows_readme_front_matter() -> None:
+    files = {
+        "requirements.txt": "torch\n",
+        "page.py": GRADIO_FACTORY,
+        "app.py": "print(1)\n",
+        "packages.txt": "ffmpeg\n# a\n",
+    }
+    profile = detect(DETECTOR, {**files, "README.md": SPACE.format(sdk="gradio")})
+    assert (profile.start_command, first_port(profile)) == ("python page.py", 7860)
+    text = profile.generated_dockerfile or ""
     assert text.startswith("FROM python:3.10-slim")
     assert '"requirements.txt", "gradio==4.44.1", "huggingface-hub<1"]' in text
     assert text.count("for package in ffmpeg; do") == 2
-    assert "page.py" in (found(P, {**files, "README.md": SPACE.format(sdk="streamlit")}).start_command or "")
-    assert found(P, {**files, "README.md": SPACE.format(sdk="docker")}).framework == "gradio"
+    assert "page.py" in (detect(DETECTOR, {**files, "README.md": SPACE.format(sdk="streamlit")}).start_command or "")
+    assert detect(DETECTOR, {**files, "README.md": SPACE.format(sdk="docker")}).framework == "gradio"
 
 
 @pytest.mark.parametrize(
@@ -631,9 +673,9 @@ def test_a_space_has_what_its_head_says() -> None:
         ("pipenv run python web.py", '["python", "web.py"]', False),
     ],
 )
-def test_an_image_has_what_its_program_is_started_by(start: str, command: str, *, with_uv: bool) -> None:
+def test_installs_uv_and_strips_other_run_wrappers(start: str, command: str, *, with_uv: bool) -> None:
     scripts = {"run.sh": "uv run -- uvicorn web:app\n", "plain.sh": "uvicorn web:app\n"}
     files = {"requirements.txt": "flask\ngunicorn\nuvicorn\n", "web.py": FLASK, **scripts}
-    recipe = found(P, files, start=start).recipe or ""
-    assert command in recipe.splitlines()[-1]
-    assert ("UV_NO_SYNC" in recipe, 'RUN ["pip", "install", "uv"]' in recipe) == (with_uv, with_uv)
+    dockerfile = detect(DETECTOR, files, start=start).generated_dockerfile or ""
+    assert command in dockerfile.splitlines()[-1]
+    assert ("UV_NO_SYNC" in dockerfile, 'RUN ["pip", "install", "uv"]' in dockerfile) == (with_uv, with_uv)

@@ -1,20 +1,20 @@
-"""Programs that only listen to their own machine."""
+"""Servers that bind to localhost only or accept only certain hosts."""
 
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.models.analysis import Analysis
 
 GO = 'package main\n\nfunc main() {\n\thttp.ListenAndServe("localhost:8080", nil)\n}\n'
 
 
-def run(files: dict[str, str]) -> Analysis:
+def analyze_files(files: dict[str, str]) -> Analysis:
     return analyze(MemoryTree(files))
 
 
-def test_in_a_generated_image_they_listen_to_everybody() -> None:
-    analysis = run({"till/go.mod": "module a\n", "till/main.go": GO})
+def test_generated_image_binds_all_interfaces() -> None:
+    analysis = analyze_files({"till/go.mod": "module a\n", "till/main.go": GO})
     [api] = analysis.components
     assert api.build
     lines = (api.build.dockerfile_inline or "").split("\n")
@@ -23,15 +23,15 @@ def test_in_a_generated_image_they_listen_to_everybody() -> None:
     assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("loopback", "info")]
 
 
-def test_in_an_image_of_their_own_nothing_is_changed() -> None:
+def test_repository_dockerfile_is_not_patched() -> None:
     files = {"go.mod": "module a\n", "main.go": GO, "Dockerfile": "FROM golang\nCOPY . .\nCMD go run .\n"}
-    assert [warning.severity for warning in run(files).warnings] == ["warning"]
+    assert [warning.severity for warning in analyze_files(files).warnings] == ["warning"]
 
 
-def test_where_no_host_is_said_it_is_added() -> None:
+def test_adds_missing_host_option() -> None:
     main = "NestFactory.createMicroservice(App, {\n  transport: Transport.TCP,\n  options: { port: 4001 },\n});"
     files = {"package.json": '{"scripts": {"start": "nest start"}, "dependencies": {"@nestjs/core": "1"}}'}
-    [users] = run(files | {"src/main.ts": main}).components
+    [users] = analyze_files(files | {"src/main.ts": main}).components
     assert users.build
     assert r"""RUN ["sed", "-i", "3s/\\bport\\b/host: '0.0.0.0', port/", "./src/main.ts"]""" in (
         users.build.dockerfile_inline or ""
@@ -39,7 +39,7 @@ def test_where_no_host_is_said_it_is_added() -> None:
 
 
 @pytest.mark.parametrize("hosts", ["[]", "['shop.example.com']", "(\n    'shop.example.com',\n)"])
-def test_django_answers_under_every_name_that_leads_to_it(hosts: str) -> None:
+def test_django_allows_all_hosts(hosts: str) -> None:
     files = {
         "requirements.txt": "django",
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",

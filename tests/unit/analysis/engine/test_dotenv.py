@@ -1,9 +1,9 @@
-"""The file of settings that everybody makes before the first start."""
+"""Variables from `.env.example`, and programs that require a `.env` file."""
 
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.models.component import Component
 
 LOADS = "if err := godotenv.Load(); err != nil { log.Fatal(err) }"
@@ -18,18 +18,18 @@ EXAMPLE = "STOCK_DB_HOST=localhost\nSTOCK_LIMIT=7\nOTHERS_LIMIT=9\n"
 DOCKERFILE = "FROM golang:1.23\nWORKDIR /srv\nCOPY . .\nCMD go run .\n"
 
 
-def found(files: dict[str, str]) -> Component:
+def first_component(files: dict[str, str]) -> Component:
     return analyze(MemoryTree(files)).components[0]
 
 
-def test_what_the_code_names_is_read_however_it_asks() -> None:
-    env = {one.name: one.value for one in found({**GO, ".env.example": EXAMPLE}).env}
+def test_detects_variables_read_through_a_helper() -> None:
+    env = {one.name: one.value for one in first_component({**GO, ".env.example": EXAMPLE}).env}
     assert (env["STOCK_DB_HOST"], env["STOCK_LIMIT"]) == ("mysql", "7")
     assert "OTHERS_LIMIT" not in env
 
 
 @pytest.mark.parametrize(
-    ("files", "place", "text"),
+    ("files", "path", "text"),
     [
         ({}, "/app/.env", ""),
         ({".env.example": EXAMPLE}, "/app/.env", EXAMPLE),
@@ -37,21 +37,21 @@ def test_what_the_code_names_is_read_however_it_asks() -> None:
         ({"Dockerfile": DOCKERFILE, ".env": EXAMPLE}, "/srv/.env", EXAMPLE),
     ],
 )
-def test_a_program_that_ends_without_the_file_has_it(files: dict[str, str], place: str, text: str) -> None:
-    [file] = found({**GO, **files}).files
-    assert (file.path, file.value) == (place, text)
+def test_adds_file_for_program_that_requires_it(files: dict[str, str], path: str, text: str) -> None:
+    [file] = first_component({**GO, **files}).files
+    assert (file.path, file.value) == (path, text)
 
 
-def test_nobody_else_gets_one() -> None:
-    assert not found({**GO, "main.go": GO["main.go"].replace(LOADS, "")}).files
+def test_adds_no_file_otherwise() -> None:
+    assert not first_component({**GO, "main.go": GO["main.go"].replace(LOADS, "")}).files
 
 
 @pytest.mark.parametrize("tool", ["node --env-file=config.env a.js", "env-cmd -f config.env node a.js"])
-def test_so_has_one_whose_start_script_names_it(tool: str) -> None:
+def test_adds_file_named_in_start_script(tool: str) -> None:
     files = {
         "package.json": f'{{"scripts": {{"start": "{tool}"}}, "dependencies": {{"express": "4"}}}}',
         "a.js": "require('express')().listen(4321)\n",
     }
-    [file] = found(files).files
+    [file] = first_component(files).files
     assert (file.path, file.value) == ("/app/config.env", "")
-    assert not found({**files, "config.env": "A=1\n"}).files
+    assert not first_component({**files, "config.env": "A=1\n"}).files

@@ -1,33 +1,33 @@
-"""Neighbours at `localhost`, as on their author's machine."""
+"""Hard-coded localhost addresses of other components."""
 
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.models.analysis import Analysis
 
 PACKAGE = '{"scripts": {"start": "node index.js"}, "dependencies": {"express": "4"%s}}'
-SERVES = "require('express')().listen({port})\n"
+SERVER = "require('express')().listen({port})\n"
 
 
-def shop(line: str, *, path: str = "orders/index.js", **more: str) -> Analysis:
-    """Orders, which say `line` in a file, beside users at port 4001 and a site at 3000."""
+def analyze_shop(line: str, *, path: str = "orders/index.js", **more: str) -> Analysis:
+    """Analyze `orders`, with `line` added to a file, next to `users` on port 4001 and a site on port 3000."""
     files = {f"{name}/package.json": PACKAGE % "" for name in ("orders", "users")}
-    files |= {"orders/index.js": SERVES.format(port=4000), "users/index.js": SERVES.format(port=4001)}
+    files |= {"orders/index.js": SERVER.format(port=4000), "users/index.js": SERVER.format(port=4001)}
     files["site/package.json"] = PACKAGE.replace("express", "next") % ""
     files |= {"site/pages/index.js": ""} | more
     files[path] = files.get(path, "") + line
     return analyze(MemoryTree(files))
 
 
-def recipe(analysis: Analysis) -> str:
+def orders_dockerfile(analysis: Analysis) -> str:
     return next(c.build.dockerfile_inline or "" for c in analysis.components if c.name == "orders" and c.build)
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
-def test_the_image_looks_for_them_where_they_are(host: str) -> None:
-    found = shop(f"fetch('http://{host}:4001/users')")
-    assert r'2s/\\(localhost\\|127[.]0[.]0[.]1\\):4001\\b/users:4001/g", "./index.js"' in recipe(found)
+def test_patches_address_to_the_component(host: str) -> None:
+    found = analyze_shop(f"fetch('http://{host}:4001/users')")
+    assert r'2s/\\(localhost\\|127[.]0[.]0[.]1\\):4001\\b/users:4001/g", "./index.js"' in orders_dockerfile(found)
     assert ("orders", "users") in {(edge.from_, edge.to) for edge in found.edges}
 
 
@@ -41,15 +41,17 @@ def test_the_image_looks_for_them_where_they_are(host: str) -> None:
         "fetch('http://localhost:9999/')",
     ],
 )
-def test_what_names_no_server_beside_it_stays(line: str) -> None:
-    assert "sed" not in recipe(shop(line))
+def test_leaves_other_addresses_unchanged(line: str) -> None:
+    assert "sed" not in orders_dockerfile(analyze_shop(line))
 
 
-def test_a_port_that_is_declared_for_the_machine() -> None:
+def test_resolves_declared_host_port() -> None:
     compose = "services: {queue: {image: 'rabbitmq:3', ports: ['5673:5672']}}"
-    found = shop("connect('amqp://localhost:5673')", **{"compose.yml": compose})
-    assert "/queue:5672/g" in recipe(found)
+    found = analyze_shop("connect('amqp://localhost:5673')", **{"compose.yml": compose})
+    assert "/queue:5672/g" in orders_dockerfile(found)
 
 
-def test_a_file_that_only_tests_use_stays() -> None:
-    assert "sed" not in recipe(shop("fetch('http://localhost:4001')", path="orders/tests/users.js"))
+def test_leaves_test_files_unchanged() -> None:
+    assert "sed" not in orders_dockerfile(
+        analyze_shop("fetch('http://localhost:4001')", path="orders/tests/users.js")
+    )

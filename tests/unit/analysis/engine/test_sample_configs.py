@@ -1,19 +1,19 @@
-"""Files that people make from a sample by the instructions are there without them."""
+"""Sample configuration files are copied as the documentation instructs."""
 
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 
 
-def steps(files: dict[str, str]) -> list[str]:
+def copy_steps(files: dict[str, str]) -> list[str]:
     web = analyze(MemoryTree({"index.php": "<?php", **files})).components[0]
-    recipe = (web.build and web.build.dockerfile_inline) or ""
-    return [line for line in recipe.splitlines() if line.startswith("RUN cp ")]
+    dockerfile = (web.build and web.build.dockerfile_inline) or ""
+    return [line for line in dockerfile.splitlines() if line.startswith("RUN cp ")]
 
 
 @pytest.mark.parametrize(
-    "said",
+    "readme",
     [
         "Copy `config-dist.php` to `data/config.php` and edit it to your needs.",
         "<li>Rename the file <code>config-dist.php</code> to <code>data/config.php</code>.</li>",
@@ -21,13 +21,13 @@ def steps(files: dict[str, str]) -> list[str]:
         "    cp -i config-dist.php data/config.php\n",
     ],
 )
-def test_a_sample_becomes_what_it_is_a_sample_of(said: str) -> None:
-    made = steps({"config-dist.php": "<?php", "data/.htaccess": "", "README.md": said})
-    assert made == ["RUN cp config-dist.php data/config.php && chown 33 data/config.php"]
+def test_copies_documented_sample(readme: str) -> None:
+    found = copy_steps({"config-dist.php": "<?php", "data/.htaccess": "", "README.md": readme})
+    assert found == ["RUN cp config-dist.php data/config.php && chown 33 data/config.php"]
 
 
 @pytest.mark.parametrize(
-    "said",
+    "readme",
     [
         "Copy `.env.example` to `.env`.",
         "Copy `missing.sample.php` to `config.php`.",
@@ -36,5 +36,5 @@ def test_a_sample_becomes_what_it_is_a_sample_of(said: str) -> None:
         "Copy the default settings to another file.",
     ],
 )
-def test_nothing_else_is_copied(said: str) -> None:
-    assert steps({"config-dist.php": "<?php", ".env.example": "A=1", "README.md": said}) == []
+def test_nothing_else_is_copied(readme: str) -> None:
+    assert copy_steps({"config-dist.php": "<?php", ".env.example": "A=1", "README.md": readme}) == []

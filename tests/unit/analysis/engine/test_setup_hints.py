@@ -1,29 +1,29 @@
-"""Whoever deploys a program is told what it can be told."""
+"""Warnings about admin account and public URL variables."""
 
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 
 SERVER = 'package main\nfunc main() {{ http.ListenAndServe(":80", nil); {} }}\n'
 
 
 @pytest.mark.parametrize(
-    ("code", "told"),
+    ("code", "codes"),
     [
-        ('env("SHOP_ADMIN_PASSWORD"); env("SHOP_ADMIN_USER")', ["first-user"]),
+        ('env("SHOP_ADMIN_PASSWORD"); env("SHOP_ADMIN_USER")', ["admin-account-env"]),
         ('env("ADMIN_USER")', []),
         ('env("POSTGRES_ADMIN_PASSWORD")', []),
-        ('env("SHOP_PUBLIC_URL")', ["own-address"]),
+        ('env("SHOP_PUBLIC_URL")', ["public-url-env"]),
         ('env("INTERNAL_APP_URL"); env("API_URL")', []),
     ],
 )
-def test_who_signs_in_first_and_where_it_is_reached(code: str, told: list[str]) -> None:
+def test_warns_about_admin_and_url_variables(code: str, codes: list[str]) -> None:
     found = analyze(MemoryTree({"go.mod": "module a\n", "main.go": SERVER.format(code)})).warnings
-    assert [warning.code for warning in found] == told
+    assert [warning.code for warning in found] == codes
 
 
-def test_what_is_said_already_is_not_asked_for() -> None:
+def test_no_warning_if_variable_is_set() -> None:
     compose = "services: {a: {build: ., ports: ['80:80'], environment: {SITE_URL: 'http://a.lan'}}}"
     files = {"go.mod": "module a\n", "main.go": SERVER.format('env("SITE_URL")'), "compose.yaml": compose}
-    assert "own-address" not in {warning.code for warning in analyze(MemoryTree(files)).warnings}
+    assert "public-url-env" not in {warning.code for warning in analyze(MemoryTree(files)).warnings}

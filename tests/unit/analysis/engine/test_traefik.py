@@ -1,4 +1,4 @@
-"""What Traefik would read from the labels of containers, it gets as a file."""
+"""Traefik's Docker labels are converted to a file provider configuration."""
 
 import json
 from typing import Any
@@ -7,31 +7,31 @@ import pytest
 import yaml
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory import MemoryTree
+from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import Component
 from iarnet.models.container import MAX_FILE_BYTES
 
-ASKING = "{image: 'traefik:v3', command: [--providers.docker=true, --log], ports: ['80:80']}"
+DOCKER_PROVIDER = "{image: 'traefik:v3', command: [--providers.docker=true, --log], ports: ['80:80']}"
 
 
-def analysed(web: str, proxy: str = ASKING, more: dict[str, str] | None = None) -> Analysis:
+def analyze_compose(web: str, proxy: str = DOCKER_PROVIDER, more: dict[str, str] | None = None) -> Analysis:
     text = f"services:\n  proxy: {proxy}\n  web:\n    image: example/web\n    {web}\n"
     return analyze(MemoryTree({"compose.yaml": text, **(more or {})}))
 
 
-def component(analysis: Analysis, name: str) -> Component:
+def get_component(analysis: Analysis, name: str) -> Component:
     return next(each for each in analysis.components if each.name == name)
 
 
 def routes(analysis: Analysis) -> Any:
-    [text] = [file.value for file in component(analysis, "proxy").files if file.name == "labels.yaml"]
+    [text] = [file.value for file in get_component(analysis, "proxy").files if file.name == "labels.yaml"]
     return yaml.safe_load(text or "")
 
 
-def test_labels_become_a_file_and_the_engine_is_not_asked() -> None:
-    found = analysed("labels: {'traefik.http.routers.web.rule': 'Host(`a.example`)'}\n    ports: ['3000']")
-    assert component(found, "proxy").command == ("--log", "--providers.file.filename=/etc/traefik/labels.yaml")
+def test_labels_become_a_file_provider() -> None:
+    found = analyze_compose("labels: {'traefik.http.routers.web.rule': 'Host(`a.example`)'}\n    ports: ['3000']")
+    assert get_component(found, "proxy").command == ("--log", "--providers.file.filename=/etc/traefik/labels.yaml")
     assert routes(found) == {
         "http": {
             "routers": {"web": {"rule": "Host(`a.example`)", "service": "web"}},
@@ -41,13 +41,18 @@ def test_labels_become_a_file_and_the_engine_is_not_asked() -> None:
     assert "labels-as-file" in [warning.code for warning in found.warnings]
 
 
-def test_a_labelled_port_is_one_where_the_component_listens() -> None:
-    found = analysed("labels: ['traefik.http.services.any.loadbalancer.server.port=5173']")
-    assert [port.port for port in component(found, "web").ports] == [5173]
-    assert component(analysed("labels: ['traefik.http.services.any.loadbalancer.server.port=x']"), "web").ports == ()
+def test_labeled_port_is_a_container_port() -> None:
+    found = analyze_compose("labels: ['traefik.http.services.any.loadbalancer.server.port=5173']")
+    assert [port.port for port in get_component(found, "web").ports] == [5173]
+    assert (
+        get_component(
+            analyze_compose("labels: ['traefik.http.services.any.loadbalancer.server.port=x']"), "web"
+        ).ports
+        == ()
+    )
 
 
-def test_what_labels_can_say() -> None:
+def test_converts_routers_services_and_middlewares() -> None:
     labels = {
         "traefik.HTTP.Routers.one.Rule": "PathPrefix(`/a`)",
         "traefik.http.routers.one.middlewares": "strip@docker,other@file",
@@ -63,7 +68,7 @@ def test_what_labels_can_say() -> None:
         "traefik.tcp.routers.db.rule": "HostSNI(`*`)",
         "traefik.tcp.services.db.loadbalancer.server.port": "5432",
     }
-    found = routes(analysed(f"labels: {yaml.safe_dump(labels, default_flow_style=True, width=10_000)}"))
+    found = routes(analyze_compose(f"labels: {yaml.safe_dump(labels, default_flow_style=True, width=10_000)}"))
     assert found["http"]["routers"]["one"] == {
         "rule": "PathPrefix(`/a`)",
         "middlewares": "strip@file,other@file",
@@ -86,14 +91,14 @@ def test_what_labels_can_say() -> None:
         ("services.a.loadbalancer.server.port", "9" * 5000),
     ],
 )
-def test_labels_that_make_no_sense_break_nothing(name: str, value: str) -> None:
+def test_tolerates_invalid_labels(name: str, value: str) -> None:
     labels = {f"traefik.http.{name}": value, "traefik.http.services.a.loadbalancer.sticky": "true"}
-    assert component(analysed(f"labels: {json.dumps(labels)}"), "proxy").files
+    assert get_component(analyze_compose(f"labels: {json.dumps(labels)}"), "proxy").files
 
 
-def test_what_is_not_to_be_led_to_is_not() -> None:
+def test_disabled_component_gets_no_routes() -> None:
     off = "labels: {traefik.enable: 'false', 'traefik.http.routers.web.rule': 'Path(`/`)'}"
-    assert routes(analysed(off)) == {}
+    assert routes(analyze_compose(off)) == {}
 
 
 @pytest.mark.parametrize(
@@ -103,9 +108,9 @@ def test_what_is_not_to_be_led_to_is_not() -> None:
         "log: {level: DEBUG}\nproviders:\n  docker:\n",
     ],
 )
-def test_its_own_configuration_is_changed_where_it_says_so_there(settings: str) -> None:
+def test_switches_provider_in_configuration_file(settings: str) -> None:
     proxy = "{image: traefik, volumes: ['./traefik.yml:/etc/traefik/traefik.yml:ro']}"
-    found = component(analysed("labels: {}", proxy, {"traefik.yml": settings}), "proxy")
+    found = get_component(analyze_compose("labels: {}", proxy, {"traefik.yml": settings}), "proxy")
     [changed] = [file for file in found.files if file.path == "/etc/traefik/traefik.yml"]
     assert yaml.safe_load(changed.value or "") == {
         "providers": {"file": {"filename": "/etc/traefik/labels.yaml"}},
@@ -113,9 +118,11 @@ def test_its_own_configuration_is_changed_where_it_says_so_there(settings: str) 
     }
 
 
-def test_settings_can_say_so_too() -> None:
+def test_switches_provider_in_environment() -> None:
     proxy = "{image: traefik, environment: {TRAEFIK_PROVIDERS_DOCKER: 'true', TRAEFIK_LOG: 'true'}}"
-    env = {variable.name: variable.value for variable in component(analysed("labels: {}", proxy), "proxy").env}
+    env = {
+        variable.name: variable.value for variable in get_component(analyze_compose("labels: {}", proxy), "proxy").env
+    }
     assert env == {"TRAEFIK_LOG": "true", "TRAEFIK_PROVIDERS_FILE_FILENAME": "/etc/traefik/labels.yaml"}
 
 
@@ -127,13 +134,16 @@ def test_settings_can_say_so_too() -> None:
         "{image: example/other, command: [--providers.docker]}",
     ],
 )
-def test_one_that_reads_no_labels_or_files_of_its_own_is_left_alone(proxy: str) -> None:
-    assert component(analysed("labels: {traefik.http.routers.web.rule: 'Path(`/`)'}", proxy), "proxy").files == ()
+def test_unchanged_without_docker_provider_or_with_own_file_provider(proxy: str) -> None:
+    assert (
+        get_component(analyze_compose("labels: {traefik.http.routers.web.rule: 'Path(`/`)'}", proxy), "proxy").files
+        == ()
+    )
 
 
-def test_more_labels_than_a_file_may_have() -> None:
+def test_warns_if_labels_exceed_file_size_limit() -> None:
     labels = {f"traefik.http.routers.r{number}.rule": "Host(`a`)" * 100 for number in range(100)}
-    found = analysed(f"labels: {yaml.safe_dump(labels, default_flow_style=True, width=100_000)}")
-    assert component(found, "proxy").files == ()
+    found = analyze_compose(f"labels: {yaml.safe_dump(labels, default_flow_style=True, width=100_000)}")
+    assert get_component(found, "proxy").files == ()
     assert "labels-too-long" in [warning.code for warning in found.warnings]
     assert MAX_FILE_BYTES < 100 * 900

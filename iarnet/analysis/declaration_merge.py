@@ -1,0 +1,117 @@
+"""Merging of the files that declare a whole application, in order of precedence."""
+
+import posixpath
+from collections.abc import Sequence
+
+from iarnet.analysis.base import Declaration, DeclarationReader, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import did_you_mean
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.errors import InvalidComponent
+from iarnet.models.analysis import AnalysisWarning, Evidence
+
+
+def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -> AppDraft:
+    """Start an application draft from the highest-priority declaration, supplemented by the lower ones.
+
+    A declaration that has only prebuilt images, such as a development database, leaves `declared_by` empty, because
+    it does not include the repository's own code.
+
+    Raises:
+        InvalidComponent: A declaration is invalid or refers to a directory that does not exist.
+    """
+    app = AppDraft()
+    for reader in readers:
+        declaration = reader.read(files) if reader.describes_whole_app else None
+        if declaration is None:
+            continue
+        if app.drafts:
+            _supplement(app, declaration, reader.name)
+        elif declaration.components:
+            _adopt_declaration(app, declaration, reader.name)
+            app.declared_dir = _scope_dir(declaration)
+            if not app.declared_dir and any(_has_code(component) for component in declaration.components):
+                app.declared_by = reader.name
+        else:
+            app.warnings += declaration.warnings
+    _check_roots(files, app)
+    return app
+
+
+def _scope_dir(declaration: Declaration) -> str:
+    """Return the directory that the declaration is limited to; `""` if it builds the repository root."""
+    return "" if any(component.root == "." for component in declaration.components) else declaration.scope_dir
+
+
+def to_component_draft(component: DeclaredComponent, detector: str) -> ComponentDraft:
+    """Convert a declared component to a draft, attributing its evidence to `detector`."""
+    draft = ComponentDraft(component.name, component.root, dict(component.facts))
+    draft.env = {variable.name: variable for variable in draft.facts.pop("env", ())}
+    for source in component.evidence:
+        draft.add_evidence(source, detector)
+    return draft
+
+
+def to_edge_evidence(source: FieldEvidence, detector: str) -> Evidence:
+    """Convert the source of a declared edge to an evidence record."""
+    return Evidence(
+        fact=source.field,
+        value=source.value,
+        file=source.file,
+        line=source.line,
+        confidence=source.confidence,
+        detector=detector,
+    )
+
+
+def _has_code(component: DeclaredComponent) -> bool:
+    return component.root is not None or "build" in component.facts or "image" not in component.facts
+
+
+def _adopt_declaration(app: AppDraft, declaration: Declaration, detector: str) -> None:
+    app.drafts = [to_component_draft(component, detector) for component in declaration.components]
+    app.edges = list(declaration.edges)
+    app.evidence += [to_edge_evidence(source, detector) for source in declaration.edge_evidence]
+    app.warnings += declaration.warnings
+
+
+def _supplement(app: AppDraft, declaration: Declaration, detector: str) -> None:
+    """Merge a lower-priority declaration's facts into the components that are already declared."""
+    for component in declaration.components:
+        draft = app.get(component.name)
+        if draft is None:
+            app.warnings.append(_skipped_warning(component, detector, app))
+            continue
+        sources = {source.field: source for source in component.evidence}
+        for name, value in component.facts.items():
+            if name == "env":
+                for variable in value:
+                    draft.set_default_env(variable.name, variable.value, variable.secret)
+            elif name not in ("image", "build") or not {"image", "build"} & set(draft.facts):
+                draft.merge_fact(name, value, sources.get(name), detector)
+        draft.root = draft.root or component.root
+
+
+def _skipped_warning(component: DeclaredComponent, detector: str, app: AppDraft) -> AnalysisWarning:
+    origin = component.evidence[0] if component.evidence else FieldEvidence("", "", "")
+    message = (
+        f"Skipped {component.name}: it is declared in {detector} but not in "
+        f"{app.declared_by or 'a higher-priority file'}."
+    )
+    return AnalysisWarning(
+        code="left-out", message=message, file=origin.file or None, line=origin.line, severity="info"
+    )
+
+
+def _check_roots(files: RepoFiles, app: AppDraft) -> None:
+    for draft in app.drafts:
+        root = draft.root
+        if root in (None, ".", "") or files.paths(root):
+            continue
+        directories = {posixpath.dirname(path) for path in files.paths()}
+        where = next((e.location for e in draft.evidence), "")
+        raise InvalidComponent(
+            f"{draft.name}: directory {root!r} does not exist in the repository.",
+            where=where,
+            component=draft.name,
+            hint=did_you_mean(root or "", directories - {""}),
+        )

@@ -1,0 +1,84 @@
+"""Parsing of start commands: the port, the component kind and the arguments."""
+
+import re
+import shlex
+
+from iarnet.models.component import ComponentKind
+
+MAX_COMMAND_CHARS = 4_000  # characters; the rest of a command is ignored
+
+_PORT_FLAGS = (
+    re.compile(
+        r"(?:--(?:server[._-])?port|--http-port|-p|-l|--listen)[= ]\s*(?:tcp://)?(?:[\w.\[\]:]{0,60}:)?(\d{2,5})(?![\w.])"
+    ),
+    re.compile(r"(?:--bind|-b|--addr|-addr|--address|--http)[= ]\s*\[?[\w.:]{0,60}\]?:(\d{2,5})(?![\w.])"),
+    re.compile(r"\b(?:PORT|SERVER_PORT|server\.port)[=:]-?\s*(\d{2,5})\b"),
+    re.compile(r"(?:runserver|daphne|serve)\b.{0,80}?(?:\s|[\w.]{0,40}:)(\d{4,5})(?![\w.])"),
+    re.compile(r"\$\{PORT:-(\d{2,5})\}"),
+)
+_PORT_VARIABLE = re.compile(r"\$\{?([A-Z_]*PORT)\b")
+_JOB_COMMANDS = re.compile(
+    r"manage\.py (migrate|collectstatic|loaddata)|alembic upgrade|flask db upgrade|prisma (migrate|db)|knex migrate"
+    r"|sequelize db:migrate|typeorm migration|\bmigrate\b.{0,80}\bup\b|\bmigrations?:(run|up|deploy|latest)\b"
+)
+_WORKER_COMMANDS = re.compile(
+    r"\b(celery|dramatiq|rq (worker|scheduler)|rqworker|rqscheduler|arq|huey_consumer|sidekiq|bullmq|db_worker"
+    r"|qcluster)\b"
+)
+ECOSYSTEM_BY_EXECUTABLE = {
+    **dict.fromkeys(("node", "npm", "npx", "pnpm", "yarn", "bun", "bunx", "tsx", "next"), "node"),
+    **dict.fromkeys(("python", "python3", "gunicorn", "uvicorn", "flask", "celery", "daphne", "hypercorn"), "python"),
+    **dict.fromkeys(("streamlit", "granian", "uwsgi", "fastapi", "rq", "dramatiq"), "python"),
+    **dict.fromkeys(("ruby", "rails", "puma", "rackup", "bundle", "rake", "sidekiq", "thin"), "ruby"),
+    **dict.fromkeys(("php", "apache2-foreground", "php-fpm", "heroku-php-apache2", "heroku-php-nginx"), "php"),
+    **dict.fromkeys(("java", "mvn", "./mvnw", "gradle", "./gradlew"), "java"),
+    **dict.fromkeys(("mix", "elixir"), "elixir"),
+    "dotnet": "dotnet",
+    "deno": "deno",
+    "go": "go",
+    "cargo": "rust",
+}
+"""Ecosystem name by the executable that a start command begins with."""
+LANGUAGE_BY_ECOSYSTEM = {
+    "node": "javascript", "dotnet": "c#", "deno": "typescript",
+    **{name: name for name in ("python", "ruby", "php", "java", "elixir", "go", "rust")},
+}  # fmt: skip
+"""Default language by ecosystem name."""
+_ASSIGNMENT = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=")
+
+
+def parse_port(command: str) -> int | None:
+    """Return the port that the command sets in a flag or a variable assignment, or None."""
+    found = (match for pattern in _PORT_FLAGS if (match := pattern.search(command[:MAX_COMMAND_CHARS])))
+    return next((int(match[1]) for match in found if 0 < int(match[1]) < 65536), None)
+
+
+def parse_port_variable(command: str) -> str | None:
+    """Return the environment variable that the command reads its port from: `PORT` for `--bind :$PORT`."""
+    found = _PORT_VARIABLE.search(command[:MAX_COMMAND_CHARS])
+    return found[1] if found else None
+
+
+def infer_component_kind(command: str) -> ComponentKind | None:
+    """Return `worker` for a known queue worker, `job` for a known one-off task such as a migration, else None."""
+    last = re.split(r"&&|;", command[:MAX_COMMAND_CHARS])[-1]
+    if _WORKER_COMMANDS.search(last):
+        return "worker"
+    return "job" if _JOB_COMMANDS.search(last) else None
+
+
+def split_command(command: str) -> list[str]:
+    """Return the arguments of the last simple command, without assignments and wrappers (`exec`, `poetry run`)."""
+    try:
+        parts = shlex.split(re.split(r"&&|;", command[:MAX_COMMAND_CHARS])[-1])
+    except ValueError:
+        parts = command[:MAX_COMMAND_CHARS].split()
+    while parts and (parts[0] in ("exec", "env", "dumb-init", "tini", "--") or _ASSIGNMENT.match(parts[0])):
+        parts = parts[1:]
+    while (
+        len(parts) > 2
+        and parts[0] in ("poetry", "uv", "pipenv", "pdm", "npx", "bunx", "cross-env")
+        and parts[1] == "run"
+    ):
+        parts = parts[2:]
+    return parts[1:] if parts[:1] in (["npx"], ["bunx"]) and len(parts) > 1 else parts

@@ -1,0 +1,257 @@
+"""Overrides of analysis results, such as `web.replicas=2` or `api.env.DEBUG=1`.
+
+A user's override takes precedence over a value observed at startup, and both take precedence over the analysis.
+"""
+
+import re
+from collections.abc import Callable, Mapping
+from typing import Any, get_args
+
+from pydantic import ValidationError
+
+from iarnet.analysis.component_names import did_you_mean
+from iarnet.analysis.declarations.quantities import (
+    command_to_argv,
+    parse_cpu_millis,
+    parse_duration_s,
+    parse_memory_bytes,
+)
+from iarnet.errors import InvalidComponent, InvalidInput
+from iarnet.models.analysis import Analysis, Evidence
+from iarnet.models.app import AppOverrides
+from iarnet.models.component import (
+    CircuitBreakerLimits,
+    Component,
+    ComponentKind,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+)
+
+HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
+LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
+EJECTION_FIELDS = ("after", "for", "percent")
+_INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
+_GROUPS = {"health": HEALTH_FIELDS, "limits": LIMIT_FIELDS, "ejection": EJECTION_FIELDS}
+
+
+def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
+    """Return the analysis with the overrides applied.
+
+    Each override is recorded as evidence with the detector `user`, or `startup` for a value observed at startup.
+
+    Raises:
+        InvalidInput: A component or field is unknown, or a value is malformed.
+    """
+    components = {component.name: component for component in analysis.components}
+    evidence = list(analysis.evidence)
+    observed = {k: v for k, v in overrides.observed.items() if k not in overrides.values}
+    observed = {k: v for k, v in observed.items() if k.partition(".")[0] in components}
+    for key, value in (observed | overrides.values).items():
+        name, field = _parse_key(key, components)
+        before = components[name].port
+        components[name] = _apply_override(components[name], field, value, key)
+        if field == "port" and before:
+            _update_port_references(components, name, before.port)
+        detector = "startup" if key in observed else "user"
+        visible_value = "" if ".env." in key else value
+        evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
+    for key, secret in overrides.secrets.items():
+        name, field = _parse_key(key, components)
+        if field.startswith("file."):
+            components[name] = _with_file(components[name], field.removeprefix("file."), secret, key)
+        elif field.startswith("env."):
+            variable = EnvVar(name=_env_name(field, key), value="{secret}", secret=secret)
+            components[name] = _with_env(components[name], variable)
+        else:
+            hint = f"Only {name}.env.NAME and {name}.file.NAME can be set from a secret."
+            raise InvalidInput(f"{key} cannot be set from a secret.", where=key, hint=hint)
+        evidence.append(Evidence(fact=key, value=f"secret {secret}", file="overrides", detector="user"))
+    changed = {"components": tuple(components.values()), "evidence": tuple(evidence)}
+    return analysis.model_copy(update=changed)
+
+
+def validate_override_values(values: Mapping[str, str]) -> None:
+    """Check that each override would be valid for some component.
+
+    Component names are not checked: they come from the analysis of a commit that may not have been fetched yet.
+
+    Raises:
+        InvalidInput: A field is unknown or a value is malformed.
+    """
+    names = {key.partition(".")[0] for key, value in values.items() if value}
+    placeholders = tuple(Component(name=name, kind="web", image="any", ports=(Port(port=80),)) for name in names)
+    overrides = AppOverrides(values={key: value for key, value in values.items() if value})
+    apply_overrides(Analysis(tree="", components=placeholders), overrides)
+
+
+def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:
+    name, _, field = key.partition(".")
+    if name not in components:
+        raise InvalidInput(f"Component {name!r} does not exist.", where=key, hint=did_you_mean(name, components))
+    known = (*_FIELD_SETTERS, *(f"{group}.{part}" for group, parts in _GROUPS.items() for part in parts))
+    if field not in known and not field.startswith(("env.", "file.")):
+        raise InvalidInput(
+            f"Unknown component field {field!r}.", where=key, hint=did_you_mean(field, [*known, "env.NAME"])
+        )
+    return name, field
+
+
+def _apply_override(component: Component, field: str, value: str, key: str) -> Component:
+    try:
+        if field.startswith("env."):
+            return _with_env(component, EnvVar(name=_env_name(field, key), value=value))
+        if field.startswith("file."):
+            raise ValueError("File content must be a secret. Store it as a secret and reference it with --secret.")
+        if field.startswith("health."):
+            return _update(component, health=_override_health(component, field.removeprefix("health."), value))
+        if field.startswith("limits."):
+            return _update(component, limits=_override_limits(component, field.removeprefix("limits."), value))
+        if field.startswith("ejection."):
+            return _update(component, ejection=_override_ejection(component, field.removeprefix("ejection."), value))
+        return _update(component, **_FIELD_SETTERS[field](component, value))
+    except ValidationError as error:
+        first = error.errors()[0]
+        raise InvalidInput(f"{key}={value[:100]}: {first['msg']}", where=key, hint=_INVALID_VALUE_HINT) from error
+    except InvalidComponent as error:
+        raise InvalidInput(f"{key}: {error.message}", where=key, hint=error.hint) from error
+    except ValueError as error:
+        raise InvalidInput(f"{key}: {error}", where=key, hint=_INVALID_VALUE_HINT) from error
+
+
+def _update(component: Component, **fields: Any) -> Component:
+    return Component.model_validate({name: getattr(component, name) for name in Component.model_fields} | fields)
+
+
+def _env_name(field: str, key: str) -> str:
+    name = field.removeprefix("env.")
+    if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_.-]{0,255}", name):
+        raise InvalidInput(
+            f"{name[:60]!r} is not a valid environment variable name.",
+            where=key,
+            hint="Use letters, digits and underscores.",
+        )
+    return name
+
+
+def _with_env(component: Component, variable: EnvVar) -> Component:
+    env = {known.name: known for known in component.env} | {variable.name: variable}
+    return _update(component, env=tuple(env[name] for name in sorted(env)))
+
+
+def _with_file(component: Component, file: str, secret: str, key: str) -> Component:
+    """Return the component with the content of one of its files taken from a stored secret."""
+    if file not in [known.name for known in component.files]:
+        hint = did_you_mean(file, [known.name for known in component.files])
+        raise InvalidInput(f"{component.name} has no file {file!r}.", where=key, hint=hint)
+    update = {"value": None, "secret": secret}
+    files = tuple(f.model_copy(update=update) if f.name == file else f for f in component.files)
+    return _update(component, files=files)
+
+
+def _override_port(component: Component, value: str) -> dict[str, Any]:
+    """Change the listening port, along with the health check and the `PORT` variable that refer to it."""
+    number = _parse_integer(value)
+    old = component.port
+    first = (old or Port(port=number)).model_copy(update={"port": number})
+    changed: dict[str, Any] = {"ports": (Port.model_validate(first.model_dump()), *component.ports[1:])}
+    if component.health and old and component.health.port == old.port:
+        changed["health"] = component.health.model_copy(update={"port": number})
+    port_variables = [v for v in component.env if v.name == "PORT" and old and v.value == str(old.port)]
+    if port_variables:
+        changed["env"] = _with_env(component, EnvVar(name="PORT", value=str(number))).env
+    return changed
+
+
+def _update_port_references(components: dict[str, Component], moved: str, old: int) -> None:
+    """Update environment variables that contain `moved:old` to the component's new port."""
+    pattern = re.compile(rf"(?<![\w.-]){re.escape(moved)}:{old}(?!\d)")
+    port = components[moved].port
+    for name, component in components.items():
+        env = tuple(
+            v.model_copy(update={"value": pattern.sub(f"{moved}:{port.port if port else old}", v.value)})
+            if v.value
+            else v
+            for v in component.env
+        )
+        components[name] = component.model_copy(update={"env": env})
+
+
+def _override_publish(component: Component, value: str) -> dict[str, Any]:
+    if not component.ports:
+        raise ValueError(f"{component.name} has no port. Set {component.name}.port first.")
+    mode = {"true": "auto", "auto": "auto", "yes": "auto", "false": "no", "no": "no"}.get(value.strip().lower())
+    host = None if mode else _parse_integer(value)
+    first = component.ports[0].model_dump() | {"publish": mode or "exact", "host_port": host}
+    return {"ports": (Port.model_validate(first), *component.ports[1:])}
+
+
+def _override_kind(_component: Component, value: str) -> dict[str, Any]:
+    if value not in get_args(ComponentKind):
+        raise ValueError(f"{value[:60]!r} is not a component kind. {did_you_mean(value, get_args(ComponentKind))}")
+    return {"kind": value}
+
+
+def _override_command(component: Component, value: str) -> dict[str, Any]:
+    """Override the image's command, whether or not the image is generated."""
+    return {"command": command_to_argv(value, "command"), "start_command": value}
+
+
+def _resource_setter(amount: str, parse: Callable[[str, str], int]) -> Callable[[Component, str], dict[str, Any]]:
+    def override(component: Component, value: str) -> dict[str, Any]:
+        return {"resources": component.resources.model_copy(update={amount: parse(value, amount)})}
+
+    return override
+
+
+def _override_health(component: Component, field: str, value: str) -> HealthCheck:
+    """Change one health check field. `path`, `service` and `command` also set the type: HTTP, gRPC or command."""
+    facts = (component.health or HealthCheck(port=component.port.port if component.port else None)).model_dump()
+    if field == "path":
+        facts |= {"type": "http", "path": "/" + value.lstrip("/")}
+    elif field == "service":
+        facts |= {"type": "grpc", "service": value or None}
+    elif field == "command":
+        facts |= {"type": "command", "command": command_to_argv(value, "health.command")}
+    elif field in ("interval", "timeout", "start_period"):
+        facts[f"{field}_s"] = parse_duration_s(value, field)
+    else:
+        facts[field] = _parse_integer(value) if field in ("port", "retries") else value
+    return HealthCheck.model_validate(facts)
+
+
+def _override_limits(component: Component, field: str, value: str) -> CircuitBreakerLimits:
+    facts = (component.limits or CircuitBreakerLimits()).model_dump()
+    return CircuitBreakerLimits.model_validate(facts | {field: None if value == "none" else _parse_integer(value)})
+
+
+def _override_ejection(component: Component, field: str, value: str) -> OutlierDetection:
+    facts = (component.ejection or OutlierDetection()).model_dump()
+    changed = {"for_s": parse_duration_s(value, field)} if field == "for" else {field: _parse_integer(value)}
+    return OutlierDetection.model_validate(facts | changed)
+
+
+def _parse_integer(value: str) -> int:
+    if not re.fullmatch(r"\s*[0-9]{1,9}\s*", value):
+        raise ValueError(f"{value[:60]!r} is not an integer.")
+    return int(value)
+
+
+_FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
+    "replicas": lambda _, value: {"replicas": _parse_integer(value)},
+    "kind": _override_kind,
+    "image": lambda _, value: {"image": value, "build": None},
+    "command": _override_command,
+    "port": _override_port,
+    "publish": _override_publish,
+    "cpu": _resource_setter("cpu_millis", parse_cpu_millis),
+    "memory": _resource_setter("memory_bytes", parse_memory_bytes),
+    "storage": _resource_setter("storage_bytes", parse_memory_bytes),
+    "gpu": _resource_setter("gpu_millis", parse_cpu_millis),
+    "user": lambda _, value: {"user": value or None},
+    "working_dir": lambda _, value: {"working_dir": value or None},
+    "capabilities": lambda _, value: {
+        "capabilities": tuple(name.removeprefix("CAP_") for name in value.replace(",", " ").upper().split())
+    },
+}

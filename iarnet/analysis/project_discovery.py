@@ -1,0 +1,384 @@
+"""Discovery of the directories that contain a runnable project, when no file declares the whole application."""
+
+import json
+import posixpath
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from posixpath import basename, dirname
+
+from pydantic import ValidationError
+
+from iarnet.analysis.backing_services import find_service_by_image
+from iarnet.analysis.base import DeclarationReader, DeclaredComponent, Ecosystem, ProjectProfile, RepoFiles
+from iarnet.analysis.component_names import make_unique_name, name_from_directory, to_component_name
+from iarnet.analysis.declaration_merge import to_component_draft, to_edge_evidence
+from iarnet.analysis.declarations.compose.dependencies import is_usable_alias
+from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles
+from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
+from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.ecosystems.shell_script import extract_script_command
+from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
+from iarnet.analysis.ecosystems.start_commands import split_command as words_of
+from iarnet.errors import InvalidComponent
+from iarnet.models.edge import Edge
+
+_MAX_DEPTH, _MAX_MANIFEST_DEPTH = 3, 6
+_MAX_DIRECTORIES = 300
+_WORKSPACE_FILES = ("pnpm-workspace.yaml", "turbo.json", "nx.json", "lerna.json", "rush.json")
+
+
+class ProjectDetector:
+    """Runs the ecosystems on a directory in order of priority, caching by directory and start command."""
+
+    def __init__(self, files: RepoFiles, ecosystems: Sequence[Ecosystem]) -> None:
+        self._files = files
+        self._ecosystems = ecosystems
+        self._cache: dict[tuple[str, str | None], ProjectProfile | None] = {}
+
+    def __call__(self, root: str, start: str | None = None) -> ProjectProfile | None:
+        """Return the profile of the project in `root`, or None. `start` is a declared start command."""
+        key = (root, start)
+        if key not in self._cache:
+            self._cache[key] = self._detect(root, start)
+        return self._cache[key]
+
+    def _detect(self, root: str, start: str | None) -> ProjectProfile | None:
+        """Return the first runnable profile. Static files are part of a server in the same directory."""
+        if start and (pages := self._site_generator_profile(root, start)):
+            return pages
+        found: ProjectProfile | None = None
+        for ecosystem in self._ordered_ecosystems(root, start):
+            profile = self._run_ecosystem(ecosystem, root, start)
+            if profile is None or (found and not _takes_precedence(profile, found)):
+                continue
+            if profile.runnable and profile.kind != "static":
+                return self._resolve_script(profile) if profile.ecosystem == "shell" and not start else profile
+            found = profile if found is None or profile.runnable else found
+        return found
+
+    def _resolve_script(self, script: ProjectProfile) -> ProjectProfile:
+        """Return the project that a one-command shell script starts; its entry file has an unusual name."""
+        name = (script.start_command or "").rpartition(" ")[2]
+        command = extract_script_command(
+            self._files.text(posixpath.normpath(posixpath.join(script.root, name))) or ""
+        )
+        is_known_tool = next(iter(words_of(command)), "") in ECOSYSTEM_BY_EXECUTABLE
+        project = self(script.root, command) if is_known_tool else None
+        return project if project and project.runnable and project.ecosystem != "shell" else script
+
+    def _site_generator_profile(self, root: str, start: str) -> ProjectProfile | None:
+        """Attribute an unknown command in a static site generator's directory to that generator.
+
+        The image provides the command.
+        """
+        own = self(root) if ECOSYSTEM_BY_EXECUTABLE.get(next(iter(words_of(start)), "")) is None else None
+        if own is None or own.ecosystem != "static" or own.framework is None:
+            return None
+        return replace(own, start_command=start, ports=(), health=None, generated_dockerfile=None)
+
+    def _ordered_ecosystems(self, root: str, start: str | None) -> Sequence[Ecosystem]:
+        """Order the ecosystems: first the one that owns the command's tool, else the one that detects a project."""
+        if not start:
+            return self._ecosystems
+        owner = ECOSYSTEM_BY_EXECUTABLE.get(next(iter(words_of(start)), ""))
+        if owner is None and (own := self(root)) and own.runnable:
+            owner = own.ecosystem
+        return sorted(self._ecosystems, key=lambda ecosystem: ecosystem.name != owner)
+
+    def _run_ecosystem(self, ecosystem: Ecosystem, root: str, start: str | None) -> ProjectProfile | None:
+        try:
+            profile = ecosystem.detect(self._files, root, start)
+        except ValidationError as error:
+            raise InvalidComponent(
+                f"{ecosystem.name} in {root!r}: {error.errors()[0]['msg']}",
+                where=root,
+                hint="Check the project files in that directory.",
+            ) from error
+        return profile and replace(profile, ecosystem=ecosystem.name)
+
+
+def _takes_precedence(profile: ProjectProfile, found: ProjectProfile) -> bool:
+    """Return whether a later ecosystem's profile takes precedence over the one already found."""
+    if not found.runnable:
+        return profile.runnable
+    return profile.runnable and found.kind == "static" and profile.kind in ("web", "api")
+
+
+@dataclass
+class _Directory:
+    path: str
+    dockerfiles: list[DeclaredComponent] = field(default_factory=list)
+    processes: list[tuple[str, DeclaredComponent]] = field(default_factory=list)
+    hints: list[tuple[str, DeclaredComponent]] = field(default_factory=list)
+    profile: ProjectProfile | None = None
+
+    @property
+    def is_runnable(self) -> bool:
+        return bool(self.dockerfiles or self.processes or (self.profile and self.profile.runnable))
+
+
+def discover_projects(
+    files: RepoFiles, detect_project: ProjectDetector, readers: Sequence[DeclarationReader], app: AppDraft
+) -> None:
+    """Add a draft for each project found. Examples and tests are considered only if there is nothing else."""
+    directories = {
+        path: directory for path, directory in _candidate_directories(files).items() if not _is_declared(app, path)
+    }
+    edges = _assign_declarations(files, readers, directories, app)
+    for rank in range(3):
+        roots = _choose_roots(
+            files,
+            {path: directories[path] for path in directories if rank_auxiliary_dir(path) == rank},
+            detect_project,
+        )
+        for directory in roots:
+            _add_directory(app, directory)
+        if roots:
+            break
+    names = app.names()
+    app.edges += [edge for edge in edges if edge.from_ in names and edge.to in names]
+
+
+def _is_declared(app: AppDraft, directory: str) -> bool:
+    declared_dirs = (
+        {app.declared_dir, *(draft.root for draft in app.drafts)} - {"", ".", None} if app.declared_dir else set()
+    )
+    return any(directory == path or _is_ancestor(path or "", directory) for path in declared_dirs)
+
+
+def _candidate_directories(files: RepoFiles) -> dict[str, _Directory]:
+    """Return the candidate directories, shallowest first; deep ones only if they have a manifest.
+
+    If there are too many, those with a manifest or a Dockerfile are preferred.
+    """
+    found = {"."} | {dirname(path) or "." for path in find_manifests(files, ".", _MAX_MANIFEST_DEPTH)}
+    for directory in files.directories(_MAX_DEPTH):
+        if directory not in found:
+            parts = directory.split("/")
+            found.update("/".join(parts[: depth + 1]) for depth in range(len(parts)))
+    if len(found) > _MAX_DIRECTORIES:
+        promising = {
+            dirname(path) or "."
+            for path in [*find_manifests(files, ".", _MAX_MANIFEST_DEPTH), *find_runnable_dockerfiles(files)]
+        }
+        found = set(sorted(found, key=lambda path: (path not in promising, path.count("/"), path))[:_MAX_DIRECTORIES])
+    ordered = sorted(found, key=lambda path: (path != ".", path.count("/"), path))
+    return {path: _Directory(path) for path in ordered}
+
+
+def _assign_declarations(
+    files: RepoFiles, readers: Sequence[DeclarationReader], directories: dict[str, _Directory], app: AppDraft
+) -> list[Edge]:
+    """Assign per-directory declarations to their directories and return the declared edges.
+
+    The edges may refer to components that end up not being deployed.
+    """
+    edges: list[Edge] = []
+    for reader in readers:
+        declaration = None if reader.describes_whole_app else reader.read(files)
+        if declaration is None:
+            continue
+        for component in declaration.components:
+            if component.root is None and "image" in component.facts:
+                _add_image(app, reader.name, component)
+                continue
+            if _is_declared(app, component.root or "."):
+                continue
+            directory = directories.setdefault(component.root or ".", _Directory(component.root or "."))
+            if component.hint:
+                directory.hints.append((reader.name, component))
+            elif "build" in component.facts:
+                directory.dockerfiles.append(component)
+            else:
+                _add_process(directory, reader.name, component)
+        edges += declaration.edges
+        app.evidence += [to_edge_evidence(source, reader.name) for source in declaration.edge_evidence]
+        app.warnings += declaration.warnings
+    return edges
+
+
+def _add_image(app: AppDraft, detector: str, component: DeclaredComponent) -> None:
+    """Add a prebuilt image. A second declaration of the same backing service becomes an alias of the first."""
+    service = find_service_by_image(component.facts["image"])
+    images = [draft for draft in app.drafts if "image" in draft.facts]
+    known = next(
+        (draft for draft in images if service and find_service_by_image(draft.facts["image"]) == service), None
+    )
+    if known is None:
+        _add_draft(app, to_component_draft(component, detector))
+        return
+    names = (*known.facts.get("aliases", ()), component.name, *component.facts.get("aliases", ()))
+    if aliases := tuple(name for name in dict.fromkeys(names) if is_usable_alias(name, app.names())):
+        known.facts["aliases"] = aliases
+
+
+def _add_process(directory: _Directory, detector: str, component: DeclaredComponent) -> None:
+    """Add a declared process unless a higher-priority file already declares it. An unnamed process is `web`.
+
+    Kubernetes workloads are ignored if another file declares processes for the directory.
+    """
+    names = {known.name or "web" for _, known in directory.processes}
+    others = {known for known, _ in directory.processes} - {detector}
+    if (component.name or "web") not in names and not (detector == "kubernetes" and others):
+        directory.processes.append((detector, component))
+
+
+def _choose_roots(
+    files: RepoFiles, directories: dict[str, _Directory], detect_project: ProjectDetector
+) -> list[_Directory]:
+    chosen: list[_Directory] = []
+    for directory in directories.values():
+        ancestors = [other for other in chosen if _is_ancestor(other.path, directory.path)]
+        if _is_candidate(files, directory, ancestors):
+            directory.profile = detect_project(directory.path)
+            if (
+                directory.is_runnable
+                and not _is_packaging_only(directory)
+                and not any(_starts_project_in(other, directory) for other in ancestors)
+            ):
+                chosen.append(directory)
+    frontend_dirs = {path for directory in chosen if directory.profile for path in directory.profile.frontend_dirs}
+    chosen = [directory for directory in chosen if directory.path not in frontend_dirs]
+    root = next((directory for directory in chosen if directory.path == "."), None)
+    own = root and (root.dockerfiles or _own_processes(root) or (root.profile and root.profile.framework))
+    if root and not own and len(chosen) > 1 and _is_launcher(files, root, chosen):
+        chosen.remove(root)
+    return chosen
+
+
+def _is_packaging_only(directory: _Directory) -> bool:
+    """Return whether a deployment directory has only shell scripts, which belong to a skipped Dockerfile."""
+    script = directory.profile is not None and directory.profile.ecosystem == "shell"
+    return script and not directory.dockerfiles and basename(directory.path).lower() in DEPLOYMENT_DIRS
+
+
+def _own_processes(root: _Directory) -> list[DeclaredComponent]:
+    """Return the declared processes, except those that only start the workspace's members through a tool."""
+    started = [(declared, str(declared.facts.get("start_command") or "")) for _, declared in root.processes]
+    return [declared for declared, start in started if not _STARTS_MEMBERS.search(start)]
+
+
+_STARTS_MEMBERS = re.compile(r"\b(?:turbo|lerna|nx)\s{1,9}(?:run\s{1,9}|run-many\s.{0,80})?(?:start|serve|dev)\b")
+
+
+def _is_candidate(files: RepoFiles, directory: _Directory, ancestors: list[_Directory]) -> bool:
+    """Return whether a directory can be a component, given the components above it.
+
+    A nested directory needs its own Dockerfile, process declaration or manifest; resource directories do not count.
+    Below a component with a Dockerfile, a manifest is not enough.
+    """
+    if directory.dockerfiles or directory.processes or not ancestors:
+        return True
+    if any(other.dockerfiles for other in ancestors):
+        return False
+    return has_manifest(files, directory.path) and "/src/main/" not in f"/{directory.path}/"
+
+
+def _starts_project_in(other: _Directory, directory: _Directory) -> bool:
+    """Return whether `other` starts the project in `directory`. Dependencies are often listed one level up."""
+    start = (other.profile and other.profile.start_command) or ""
+    declared = directory.dockerfiles or directory.processes
+    return not declared and start.startswith(f"cd {directory.path.removeprefix(f'{other.path}/')} && ")
+
+
+def _is_ancestor(upper: str, lower: str) -> bool:
+    return upper != lower and (upper == "." or lower.startswith(upper + "/"))
+
+
+def _is_workspace_root(files: RepoFiles) -> bool:
+    """Return whether the repository root is a workspace root, which only starts its members."""
+    if any(files.exists(name) for name in _WORKSPACE_FILES):
+        return True
+    try:
+        manifest = json.loads(files.text("package.json") or "{}")
+    except (ValueError, RecursionError):
+        return False
+    return isinstance(manifest, dict) and bool(manifest.get("workspaces"))
+
+
+def _starts_other_projects(root: _Directory, chosen: list[_Directory]) -> bool:
+    """Return whether the root only starts projects in other directories, as in `npm --prefix api start`."""
+    command = ((root.profile and root.profile.generated_dockerfile) or "").rpartition("CMD ")[2]
+    started = {posixpath.normpath(path) for path in _CHANGE_DIRECTORY.findall(command)}
+    return bool(started & {directory.path for directory in chosen}) or '"-r", "start"' in command
+
+
+def _is_launcher(files: RepoFiles, root: _Directory, others: list[_Directory]) -> bool:
+    """Return whether the root project is only a development launcher for the other projects."""
+    return _is_workspace_root(files) or _starts_other_projects(root, others) or _is_shell_script(root)
+
+
+def _is_shell_script(root: _Directory) -> bool:
+    """Return whether the root is a shell script. Next to other projects, it starts them in development."""
+    return root.profile is not None and root.profile.ecosystem == "shell"
+
+
+_CHANGE_DIRECTORY = re.compile(r"(?:--prefix|--cwd|--dir|-C|\bcd)[\s=\",]{1,6}([\w./-]{1,100})")
+
+
+def _add_directory(app: AppDraft, directory: _Directory) -> None:
+    before = len(app.drafts)
+    _add_components(app, directory)
+    added = app.drafts[before:]
+    for detector, hint in directory.hints:
+        if len(added) == 1:
+            added[0].facts |= {name: value for name, value in hint.facts.items() if name != "env"}
+        for draft in added:
+            for variable in hint.facts.get("env", ()):  # All processes share a secret, as on Heroku.
+                own = {"secret": f"keys/{variable.secret}"} if variable.secret else {}
+                draft.env.setdefault(variable.name, variable.model_copy(update=own))
+            for source in hint.evidence:
+                draft.add_evidence(source, detector)
+
+
+def _add_components(app: AppDraft, directory: _Directory) -> None:
+    if directory.processes:
+        build = directory.dockerfiles[0].facts["build"] if directory.dockerfiles else None
+        if not build and _has_implicit_web_process(directory):
+            _add_draft(app, ComponentDraft("web", directory.path))
+        for detector, process in directory.processes:
+            draft = to_component_draft(process, detector)
+            draft.name = draft.name or ("web" if len(directory.processes) > 1 else _default_name(directory))
+            if build:
+                draft.facts["build"] = build
+            _add_draft(app, draft)
+        return
+    for declared in directory.dockerfiles:
+        draft = to_component_draft(declared, "dockerfile")
+        draft.name = draft.name or _default_name(directory)
+        _add_draft(app, draft)
+    if not directory.dockerfiles:
+        _add_draft(app, ComponentDraft(_default_name(directory), directory.path))
+
+
+def _has_implicit_web_process(directory: _Directory) -> bool:
+    """Return whether a Procfile lists only the workers of a web project, whose server starts implicitly."""
+    listed = {detector for detector, _ in directory.processes} == {"procfile"}
+    helpers = all(process.facts.get("kind") == "worker" for _, process in directory.processes)
+    return (
+        listed
+        and helpers
+        and bool(directory.profile and directory.profile.framework and directory.profile.kind == "web")
+    )
+
+
+def _add_draft(app: AppDraft, draft: ComponentDraft) -> None:
+    """Add a draft. If its name is taken, prefix it with the names of its parent directories."""
+    parts = (draft.root or "").split("/")
+    for count in range(2, min(len(parts), _MAX_MANIFEST_DEPTH) + 1):
+        if draft.name in app.names():
+            draft.name = to_component_name("-".join(parts[-count:]))
+    draft.rename(make_unique_name(draft.name, app.names()))
+    app.drafts.append(draft)
+
+
+def _default_name(directory: _Directory) -> str:
+    """Name a component after its directory, or after its kind if it is at the repository root."""
+    if directory.path != ".":
+        return name_from_directory(directory.path)
+    exposed = any(declared.facts.get("ports") for declared in directory.dockerfiles)
+    kind = directory.profile.kind if directory.profile else "web"
+    if exposed and kind in ("job", "worker"):
+        return "web"
+    return {"job": "job", "worker": "worker", "api": "api"}.get(kind, "web")

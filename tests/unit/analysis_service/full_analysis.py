@@ -1,0 +1,82 @@
+"""An analysis that sets every field."""
+
+from iarnet.models.analysis import Analysis, AnalysisWarning, Evidence
+from iarnet.models.component import (
+    BuildSpec,
+    CircuitBreakerLimits,
+    Component,
+    EnvVar,
+    HealthCheck,
+    OutlierDetection,
+    Port,
+    Volume,
+)
+from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
+from iarnet.models.edge import Edge
+from iarnet.models.resources import MIB, Resources
+
+API = Component(
+    name="order-api",
+    kind="api",
+    language="python",
+    framework="fastapi",
+    root="orders",
+    build=BuildSpec(
+        context="orders",
+        dockerfile="orders/Dockerfile",
+        dockerfile_inline="FROM scratch",
+        target="run",
+        args={"A": "", "B": "2"},
+        overlay=(("a", "/a"), ("b", "/b")),
+    ),
+    entrypoint=(),
+    command=("serve", ""),
+    start_command="serve",
+    ports=(Port(port=80, publish="prefer", host_port=8080), Port(port=53, protocol="udp")),
+    env=(
+        EnvVar(name="EMPTY", value=""),
+        EnvVar(name="KEY", value="x{secret}", secret="k"),
+        EnvVar(name="C", required=True),
+    ),
+    health=HealthCheck(type="grpc", path="", service="", port=81, command=("a",), interval_s=0.5, retries=7),
+    limits=CircuitBreakerLimits(connections=1, pending=2, requests=3, retries=4),
+    ejection=OutlierDetection(after=2, for_s=1.5, percent=7),
+    resources=Resources(cpu_millis=0, memory_bytes=3 * MIB, storage_bytes=5 * MIB, gpu_millis=500),
+    volumes=(Volume(name="data", path="/data", read_only=True, owner_component="db"),),
+    replicas=0,
+    user="1000:1000",
+    capabilities=("CHOWN",),
+    working_dir="/app",
+    aliases=("orders",),
+    files=(
+        ContainerFile(name="a", path="/etc/a", value="", mode=0, uid=5, gid=6),
+        ContainerFile(name="b", path="/b", secret="s"),
+    ),
+    container=ContainerOptions(
+        network="none",
+        extra_hosts={"a": "10.0.0.1"},
+        dns=("1.1.1.1",),
+        init=False,
+        stop_grace_period_s=1.5,
+        tmpfs={"/tmp": "size=1m"},
+        shm_bytes=64 * MIB,
+        pids=7,
+        ulimits={"nofile": Ulimit(soft=-1, hard=5)},
+        labels={"a": ""},
+    ),
+)
+FULL_ANALYSIS = Analysis(
+    tree="4b825dc",
+    components=(API, Component(name="db", kind="database", image="postgres:16")),
+    edges=(
+        Edge.model_validate({"from": "order-api", "to": "db", "type": "database", "condition": "started", "env": ""}),
+    ),
+    evidence=(
+        Evidence(fact="order-api", value="", file="", confidence=0),
+        Evidence(fact="a", value="b", file="c", line=1),
+    ),
+    warnings=(
+        AnalysisWarning(code="a", message="b", file="", line=2, severity="info"),
+        AnalysisWarning(code="c", message="d"),
+    ),
+)
