@@ -1,4 +1,4 @@
-"""Making images."""
+"""The image builder interface."""
 
 from collections.abc import Callable
 from typing import Protocol
@@ -7,10 +7,16 @@ from iarnet.models.image import BuildRequest, BuildResult
 
 
 class Builder(Protocol):
+    """Builds container images from an application's source tree."""
+
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
-        """Build unless the tag exists already. Raises `BuildFailed` with the last lines and the failing step."""
+        """Build the image unless its tag already exists, passing each log line to `on_line`.
+
+        Raises:
+            BuildFailed: The build failed. The error has the failing step and the end of the log.
+        """
         ...
 
-    async def forget(self, app: str) -> None:
-        """Remove the images that were built for the app and that nothing uses."""
+    async def remove_images(self, app: str) -> None:
+        """Remove the application's built images that no container uses."""
         ...

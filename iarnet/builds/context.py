@@ -1,4 +1,4 @@
-"""The tar stream that the engine builds from."""
+"""The build context: the tar archive that is sent to the engine."""
 
 import posixpath
 import re
@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from io import BytesIO
 from typing import IO
 
-from iarnet.builds.dockerignore import Patterns
-from iarnet.runtime.dockerfile_parser import instructions
+from iarnet.builds.dockerignore import DockerignoreMatcher
+from iarnet.runtime.dockerfile_parser import parse_dockerfile
 
-RECIPE = ".iarnet.Dockerfile"
-"""Where the engine finds it. A step that copies the whole context copies it, too."""
+CONTEXT_DOCKERFILE = ".iarnet.Dockerfile"
+"""The Dockerfile's path in the context. A step that copies the whole context copies this file too."""
 _IGNORE = ".dockerignore"
-_SETTINGS = (".env", ".env.example", ".env.sample", ".env.template", ".env.dist")
-_COPIES_SETTINGS = re.compile(
+_ENV_FILES = (".env", ".env.example", ".env.sample", ".env.template", ".env.dist")
+_COPIES_ENV_FILE = re.compile(
     r"^[ \t]{0,9}(?:COPY|ADD)(?=[ \t])[^\n]{0,1000}[ \t\"/]\.env[ \t\"]", re.MULTILINE | re.IGNORECASE
 )
 _COPIES_GIT = re.compile(
@@ -22,69 +22,85 @@ _COPIES_GIT = re.compile(
 )
 
 
-def ignored_patterns(text: str) -> list[str]:
-    """The lines of a `.dockerignore`, cleaned as Docker's own client does it."""
+def parse_dockerignore(text: str) -> list[str]:
+    """Return the patterns of a `.dockerignore` file, normalized as the Docker CLI does."""
     lines = (line.strip() for line in text.lstrip("\ufeff").splitlines())
-    return [_clean(line) for line in lines if line and not line.startswith("#") and line != "!"]
+    return [_normalize_pattern(line) for line in lines if line and not line.startswith("#") and line != "!"]
 
 
-def exceptions(recipe: str) -> list[str]:
-    """Patterns that let in what a generated Dockerfile copies by its name: a `.dockerignore` was written for another
-    one, which may need nothing of that. None for what is no Dockerfile: whoever builds it says so."""
+def copy_source_exceptions(dockerfile: str) -> list[str]:
+    """Return `!` patterns that re-include the paths that a generated Dockerfile copies by name.
+
+    The repository's `.dockerignore` was written for another Dockerfile, which may not need these paths. An invalid
+    Dockerfile yields no patterns; the build reports the error.
+    """
     try:
-        found = instructions(recipe)
+        commands = parse_dockerfile(dockerfile)
     except ValueError:
         return []
-    copies = [c for c in found if c.cmd.upper() == "COPY" and not any("--from" in f for f in c.flags)]
+    copies = [c for c in commands if c.cmd.upper() == "COPY" and not any("--from" in f for f in c.flags)]
     sources = [posixpath.normpath(source).lstrip("/") for copy in copies for source in copy.value[:-1]]
     return [f"!{source}" for source in dict.fromkeys(sources) if source != "."]
 
 
-def history(recipe: str, tree: str) -> dict[str, bytes]:
-    """For a Dockerfile that copies `.git`, to ask it for a version: a repository that only knows where it is."""
-    if not _COPIES_GIT.search(recipe):
+def git_stub_files(dockerfile: str, tree: str) -> dict[str, bytes]:
+    """Return the files of a stub Git repository whose HEAD is `tree`, if the Dockerfile copies `.git`.
+
+    Such Dockerfiles usually read only a version from it.
+    """
+    if not _COPIES_GIT.search(dockerfile):
         return {}
     config = b"[core]\n\trepositoryformatversion = 0\n\tbare = false\n"
-    held = dict.fromkeys((".git/objects/info/packs", ".git/refs/heads/.keep"), b"")
-    return {".git/HEAD": f"{tree}\n".encode(), ".git/config": config, **held}
+    placeholders = dict.fromkeys((".git/objects/info/packs", ".git/refs/heads/.keep"), b"")
+    return {".git/HEAD": f"{tree}\n".encode(), ".git/config": config, **placeholders}
 
 
-def write_context(
-    source: IO[bytes], target: IO[bytes], *, recipe: str, ignore: list[str], extra: Mapping[str, bytes], mtime: float
+def write_build_context(
+    source: IO[bytes],
+    target: IO[bytes],
+    *,
+    dockerfile: str,
+    ignore: list[str],
+    extra: Mapping[str, bytes],
+    mtime: float,
 ) -> None:
-    """The tree's archive without what is ignored, with the Dockerfile.
+    """Write the build context: the `source` archive without ignored paths, plus the Dockerfile and `extra`.
 
-    All files get `mtime`. The engine's cache doesn't look at it, so a layer keeps the time when its content was new:
-    web servers make their ETag of it, and many archive formats know no time before 1980.
+    All files get `mtime`. The build cache ignores it, so a layer keeps the time at which its content last changed. A
+    fixed time won't do: web servers derive ETags from it, and many archive formats can't store dates before 1980.
     """
-    patterns = Patterns(ignore)
-    settings: dict[str, bytes] = {}
+    patterns = DockerignoreMatcher(ignore)
+    env_files: dict[str, bytes] = {}
     with (
         tarfile.open(fileobj=source) as old,
         tarfile.open(fileobj=target, mode="w", format=tarfile.GNU_FORMAT) as new,
     ):
         for member in old:
-            if member.name in _SETTINGS and (file := old.extractfile(member)):
-                settings[member.name] = file.read()
-            # A folder may be ignored and something in it not: it is made then for its files.
-            if member.name in (_IGNORE, RECIPE) or patterns.ignore(member.name):
+            if member.name in _ENV_FILES and (file := old.extractfile(member)):
+                env_files[member.name] = file.read()
+            # A directory may be ignored while a file in it is not; the engine then creates it implicitly.
+            if member.name in (_IGNORE, CONTEXT_DOCKERFILE) or patterns.is_ignored(member.name):
                 continue
             member.mtime = mtime
             new.addfile(member, old.extractfile(member) if member.isfile() else None)
-        for name, content in {RECIPE: recipe.encode(), **_copied_settings(recipe, settings), **extra}.items():
+        for name, content in {
+            CONTEXT_DOCKERFILE: dockerfile.encode(),
+            **_missing_env_file(dockerfile, env_files),
+            **extra,
+        }.items():
             info = tarfile.TarInfo(name)
             info.size, info.mtime = len(content), mtime
             new.addfile(info, BytesIO(content))
 
 
-def _copied_settings(recipe: str, found: Mapping[str, bytes]) -> dict[str, bytes]:
-    """For a Dockerfile that copies `.env`, which no clone has: its example, as everybody copies that before."""
-    if _SETTINGS[0] in found or not _COPIES_SETTINGS.search(recipe):
+def _missing_env_file(dockerfile: str, env_files: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Supply `.env` from its example file, as a developer would, if the Dockerfile copies it and it is missing."""
+    if _ENV_FILES[0] in env_files or not _COPIES_ENV_FILE.search(dockerfile):
         return {}
-    return {_SETTINGS[0]: next((found[name] for name in _SETTINGS if name in found), b"")}
+    return {_ENV_FILES[0]: next((env_files[name] for name in _ENV_FILES if name in env_files), b"")}
 
 
-def _clean(line: str) -> str:
+def _normalize_pattern(line: str) -> str:
     negated = line.startswith("!")
     path = posixpath.normpath(line.lstrip("!").strip()).lstrip("/")
     return f"!{path}" if negated else path

@@ -1,37 +1,41 @@
-"""Images by the builder that is part of every Docker engine."""
+"""An image builder that uses the BuildKit built into a Docker engine."""
 
 import asyncio
 import posixpath
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from datetime import datetime
-from functools import partial
 from pathlib import Path
 from typing import IO, Any
 from weakref import WeakValueDictionary
 
-import docker.errors
-
-from iarnet.builds.build_log import Output
-from iarnet.builds.client import BuildEngine
-from iarnet.builds.context import RECIPE, exceptions, history, ignored_patterns, write_context
-from iarnet.builds.dockerfile_compat import Preamble, Recipe, adapt
-from iarnet.builds.errors import build_failure, recipe_place, refusal
-from iarnet.builds.image_tags import content_hash, image_name
-from iarnet.builds.overlay import all_but, layer
-from iarnet.errors import BuildFailed, ImageUnavailable
-from iarnet.models.component import Build
+from iarnet.builds.build_log import BuildLog
+from iarnet.builds.buildkit import run_build
+from iarnet.builds.context import (
+    CONTEXT_DOCKERFILE,
+    copy_source_exceptions,
+    git_stub_files,
+    parse_dockerignore,
+    write_build_context,
+)
+from iarnet.builds.dockerfile_compat import AdaptedDockerfile, StagePreamble, adapt_dockerfile
+from iarnet.builds.errors import build_failed_error, build_rejected_error, dockerfile_location
+from iarnet.builds.image_tags import hash_build_inputs, image_name
+from iarnet.builds.overlay import ignore_all_except, overlay_build
+from iarnet.docker_engine.client import connect_engine
+from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
+from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
-from iarnet.observability.tracing import traced
-from iarnet.sources.base import Sources, Tree
+from iarnet.observability.tracing import trace_methods
+from iarnet.sources.base import SourceStore, SourceTree
 
 APP_LABEL = "iarnet.app"
-_CACHES = "BUILDKIT_CACHE_MOUNT_NS"
-"""Folders that steps share from build to build are shared within an application."""
+_CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS"
+"""The build argument that namespaces cache mounts, so that they are shared only within an application."""
 
 _CA_FILE, _CA_TARGET = ".iarnet-ca.pem", "/etc/ssl/certs/iarnet-ca.pem"
-_CA_SETTINGS = (
+_CA_VARIABLES = (
     "SSL_CERT_FILE",
     "REQUESTS_CA_BUNDLE",
     "PIP_CERT",
@@ -39,23 +43,31 @@ _CA_SETTINGS = (
     "GIT_SSL_CAINFO",
     "NODE_EXTRA_CA_CERTS",
 )
-_PROXY_SETTINGS = ("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy")
+_PROXY_VARIABLES = ("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy")
 
 
-@traced("builds", "build")
+@trace_methods("builds", "build")
 class DockerBuilder:
-    """`iarnet.builds.base.Builder`, and `iarnet.providers.base.ImageSource` for what it has built.
+    """A `Builder` that uses a Docker engine, and the `ImageSource` of the images that it has built.
 
-    `url`: the engine, `unix://…` or `tcp://…`. `network`: of the build steps. `args`: for Dockerfiles that declare
-    them. `base_images`: see `recipe.override`. `ca_bundle`: each stage gets it at /etc/ssl/certs/iarnet-ca.pem with
-    the settings by which common programs find it while building; programs that read only the system's own bundle
-    (apt) need a base image that has it. `clock` dates the files of the context.
+    Args:
+        url: Engine URL, `unix://...` or `tcp://...`.
+        sources: Provides the source trees.
+        clock: Provides the modification time of the files in the context.
+        network: Network mode of the build steps.
+        args: Build arguments, passed to the Dockerfiles that declare them.
+        base_images: Base image overrides; see `override_base_image`.
+        ca_bundle: Copied to /etc/ssl/certs/iarnet-ca.pem in every stage, with build-time variables that point common
+            tools to it. Tools that read only the system bundle, such as apt, need a base image that trusts the CA.
+        proxy: HTTP proxy for the build steps.
+        timeout_s: Time limit of one build.
+        redact: Removes secrets from log lines and errors.
     """
 
     def __init__(
         self,
         url: str,
-        sources: Sources,
+        sources: SourceStore,
         *,
         clock: Callable[[], datetime],
         network: str = "",
@@ -66,179 +78,213 @@ class DockerBuilder:
         timeout_s: float = 1800.0,
         redact: Callable[[str], str] = str,
     ) -> None:
-        self._engine, self._sources, self._clock = BuildEngine(url), sources, clock
+        self._url, self._sources, self._clock = url, sources, clock
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
-        self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    def name_image(self, app: str, tree: Tree, build: Build) -> str:
-        """`tree` is the application's folder. Raises `NotFound` when the build's context is not in it."""
-        content = content_hash(tree, build)
+    def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
+        """Return the content-based image name. `tree` is the application's directory.
+
+        Raises:
+            NotFound: The build context is not in the tree.
+        """
+        content = hash_build_inputs(tree, build)
         return image_name(app, content, build, args=self._args, base_images=self._base_images)
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
+        """Build the image unless the engine has it. Concurrent builds of the same image are serialized."""
         started = asyncio.get_running_loop().time()
-        async with self._turns.setdefault(request.image, asyncio.Lock()):
-            found = await self._inspect(request.image)
-            if found and _is_of(found, request):
-                return BuildResult(image=request.image, digest=found["Id"], cached=True, duration_s=0)
+        async with self._locks.setdefault(request.image, asyncio.Lock()):
+            existing = await self._inspect(request.image)
+            if existing and _belongs_to_app(existing, request):
+                return BuildResult(image=request.image, digest=existing["Id"], cached=True, duration_s=0)
             if request.build.overlay:
-                request = await self._upon(request, on_line)
-            output = Output(on_line, redact=self._redact)
-            await self._build_in_time(request, output)
+                request = await self._build_overlay_base(request, on_line)
+            log = BuildLog(on_line, redact=self._redact)
+            await self._build_with_timeout(request, log)
             built = await self._inspect(request.image)
         if built is None:
-            raise BuildFailed(f"{request.image} is gone right after it was built.", hint="Build it again.")
+            raise BuildFailed(
+                f"Image {request.image} was removed immediately after it was built.",
+                hint="Retry the deployment to rebuild it.",
+            )
         duration = asyncio.get_running_loop().time() - started
         return BuildResult(
-            image=request.image, digest=built["Id"], cached=False, duration_s=duration, log=output.end()
+            image=request.image, digest=built["Id"], cached=False, duration_s=duration, log=log.finish()
         )
 
-    async def has(self, image: str) -> bool:
+    async def has_image(self, image: str) -> bool:
+        """Return whether the build engine has the image."""
         return await self._inspect(image) is not None
 
-    async def export(self, image: str) -> AsyncIterator[bytes]:
-        if not await self.has(image):
-            raise ImageUnavailable(f"{image} is not here.", where=image, hint="Deploy the application to build it.")
-        async for chunk in self._engine.export(image):
-            yield chunk
+    async def export_image(self, image: str) -> AsyncIterator[bytes]:
+        """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing."""
+        if not await self.has_image(image):
+            raise ImageUnavailable(
+                f"Image {image} was not found on the build engine.",
+                where=image,
+                hint="Deploy the application to build it.",
+            )
+        async with connect_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
+            async for chunk in chunks:
+                yield chunk
 
-    async def forget(self, app: str) -> None:
-        """An image that a container still uses stays."""
-        await self._engine.call(lambda client: _remove_images(client, app))
+    async def remove_images(self, app: str) -> None:
+        """Remove the images labeled with the application, except those that a container uses."""
+        async with connect_engine(self._url) as engine:
+            for name in await engine.query(lambda c: _list_image_names(c, app)):
+                with suppress(ImageUnavailable, Conflict):
+                    await engine.call(lambda c, name=name: c.remove_image(name))  # type: ignore[misc]
 
-    async def _upon(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildRequest:
-        """What is left to do once the image without what is added to it is there."""
+    async def _build_overlay_base(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildRequest:
+        """Build the image without its overlay, and return the request that adds the overlay to it."""
         tree = await self._sources.tree(request.app, request.tree)
-        plain = request.build.model_copy(update={"overlay": ()})
-        folder = await asyncio.to_thread(tree.subtree, request.subdir) if request.subdir else tree
-        below = await asyncio.to_thread(self.name_image, request.app, folder, plain)
-        await self.build(request.model_copy(update={"build": plain, "image": below}), on_line)
-        return request.model_copy(update={"build": layer(below, request.build)})
+        without_overlay = request.build.model_copy(update={"overlay": ()})
+        directory = await asyncio.to_thread(tree.subtree, request.subdir) if request.subdir else tree
+        base_image = await asyncio.to_thread(self.image_name_for, request.app, directory, without_overlay)
+        await self.build(request.model_copy(update={"build": without_overlay, "image": base_image}), on_line)
+        return request.model_copy(update={"build": overlay_build(base_image, request.build)})
 
-    async def _build_in_time(self, request: BuildRequest, output: Output) -> None:
+    async def _build_with_timeout(self, request: BuildRequest, log: BuildLog) -> None:
         try:
             async with asyncio.timeout(self._timeout_s):
-                await self._build(request, output)
+                await self._build(request, log)
         except TimeoutError as error:
             raise BuildFailed(
-                f"{request.component} is not built after {self._timeout_s:g} s, at: {output.step or 'the start'}",
-                where=recipe_place(request),
-                hint="Make that step faster, or raise builds.timeout_s.",
+                f"The build of {request.component} timed out after {self._timeout_s:g} s at: "
+                f"{log.step or 'the start'}",
+                where=dockerfile_location(request),
+                hint="Speed up that step, or increase builds.timeout_s.",
                 component=request.component,
-                log=output.end(),
+                log=log.finish(),
             ) from error
 
-    async def _build(self, request: BuildRequest, output: Output) -> None:
-        recipe, ignore = await self._recipe(request)
-        await self._fetch(recipe.bases, output)
+    async def _build(self, request: BuildRequest, log: BuildLog) -> None:
+        dockerfile, ignore = await self._prepare_dockerfile(request)
+        await self._pull_base_images(dockerfile.bases, log)
         with tempfile.TemporaryFile() as context:
-            await self._write(request, recipe, ignore, context)
+            await self._write_context(request, dockerfile, ignore, context)
             try:
-                await self._engine.build(context, output.hear, **self._how(request, recipe))
-            except docker.errors.APIError as error:
-                raise refusal(request, self._redact(str(error.explanation or error))) from error
-        if output.error:
-            raise build_failure(request, output, recipe.bases)
+                await run_build(self._url, context, log.add_message, **self._build_options(request, dockerfile))
+            except ProviderUnavailable:
+                raise
+            except IarnetError as error:
+                raise build_rejected_error(request, self._redact(error.message)) from error
+        if log.error:
+            raise build_failed_error(request, log, dockerfile.bases)
 
-    def _how(self, request: BuildRequest, recipe: Recipe) -> dict[str, Any]:
-        args = {k: v for k, v in self._args.items() if k in recipe.declared} | request.build.args
-        args[_CACHES] = request.app
+    def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
+        args = {k: v for k, v in self._args.items() if k in dockerfile.declared} | request.build.args
+        args[_CACHE_NAMESPACE_ARG] = request.app
         if self._proxy:
-            args |= dict.fromkeys(_PROXY_SETTINGS, self._proxy)
+            args |= dict.fromkeys(_PROXY_VARIABLES, self._proxy)
         return {
             "tag": request.image,
-            "dockerfile": RECIPE,
-            "buildargs": args,
+            "dockerfile": CONTEXT_DOCKERFILE,
+            "build_args": args,
             "target": request.build.target,
-            "network_mode": self._network or None,
+            "network_mode": self._network,
             "labels": {APP_LABEL: request.app},
         }
 
-    async def _fetch(self, images: Iterable[str], output: Output) -> None:
-        """The builder would ask a registry for them at each build, without what the engine's user logs in with. One
-        that can't be had may belong to a stage that nobody needs."""
-        for image in images:
-            if not await self.has(image):
-                output.hear({"status": f"Fetching {image}"})
-                with suppress(docker.errors.APIError):
-                    await self._engine.call(partial(docker.APIClient.pull, repository=image))
+    async def _pull_base_images(self, images: Iterable[str], log: BuildLog) -> None:
+        """Pull missing base images. BuildKit would query the registry at every build, without credentials.
 
-    async def _recipe(self, request: BuildRequest) -> tuple[Recipe, list[str]]:
+        A failed pull is ignored, because the image may belong to an unused stage.
+        """
+        for image in images:
+            if not await self.has_image(image):
+                log.add_message({"status": f"Pulling {image}"})
+                await self._try_pull(image)
+
+    async def _try_pull(self, image: str) -> None:
+        try:
+            async with connect_engine(self._url) as engine:
+                await engine.query(lambda c: c.pull(image))
+        except ProviderUnavailable:
+            raise
+        except IarnetError:
+            return
+
+    async def _prepare_dockerfile(self, request: BuildRequest) -> tuple[AdaptedDockerfile, list[str]]:
         build = request.build
         if build.overlay:
-            return Recipe(build.dockerfile_inline or "", frozenset(), ()), all_but(
+            return AdaptedDockerfile(build.dockerfile_inline or "", frozenset(), ()), ignore_all_except(
                 source for source, _ in build.overlay
             )
         tree = await self._sources.tree(request.app, request.tree)
-        text, ignore = await asyncio.to_thread(_read, tree, request)
-        preamble = Preamble(_CA_FILE, _CA_TARGET, _CA_SETTINGS) if self._ca_bundle else None
+        text, ignore = await asyncio.to_thread(_read_dockerfile, tree, request)
+        preamble = StagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None
         args = self._args | request.build.args
-        where = recipe_place(request)
-        return adapt(text, where=where, args=args, base_images=self._base_images, preamble=preamble), ignore
+        where = dockerfile_location(request)
+        return adapt_dockerfile(
+            text, where=where, args=args, base_images=self._base_images, preamble=preamble
+        ), ignore
 
-    async def _write(self, request: BuildRequest, recipe: Recipe, ignore: list[str], context: IO[bytes]) -> None:
-        folder = posixpath.normpath(posixpath.join(request.subdir, request.build.context))
+    async def _write_context(
+        self, request: BuildRequest, dockerfile: AdaptedDockerfile, ignore: list[str], context: IO[bytes]
+    ) -> None:
+        directory = posixpath.normpath(posixpath.join(request.subdir, request.build.context))
         extra = {_CA_FILE: self._ca_bundle.read_bytes()} if self._ca_bundle else {}
-        extra |= history(recipe.text, request.tree)
+        extra |= git_stub_files(dockerfile.text, request.tree)
         mtime = self._clock().timestamp()
         with tempfile.TemporaryFile() as archive:
-            async for chunk in self._sources.archive(request.app, request.tree, folder):
+            async for chunk in self._sources.archive(request.app, request.tree, directory):
                 await asyncio.to_thread(archive.write, chunk)
             archive.seek(0)
             await asyncio.to_thread(
-                write_context, archive, context, recipe=recipe.text, ignore=ignore, extra=extra, mtime=mtime
+                write_build_context,
+                archive,
+                context,
+                dockerfile=dockerfile.text,
+                ignore=ignore,
+                extra=extra,
+                mtime=mtime,
             )
         context.seek(0)
 
     async def _inspect(self, image: str) -> dict[str, Any] | None:
-        return await self._engine.call(lambda client: _inspected(client, image))
+        async with connect_engine(self._url) as engine:
+            return await engine.inspect_image(image)
 
 
-def _read(tree: Tree, request: BuildRequest) -> tuple[str, list[str]]:
-    """The Dockerfile, and what is to be ignored: `NAME.dockerignore` beside it wins over the context's."""
+def _read_dockerfile(tree: SourceTree, request: BuildRequest) -> tuple[str, list[str]]:
+    """Return the Dockerfile and the ignore patterns. `NAME.dockerignore` takes precedence over the context's file."""
     root = tree.subtree(request.subdir) if request.subdir else tree
     build = request.build
     path = build.dockerfile or posixpath.join(build.context, "Dockerfile")
-    text = build.dockerfile_inline if build.dockerfile_inline is not None else _text(root, path)
+    text = build.dockerfile_inline if build.dockerfile_inline is not None else _read_text(root, path)
     if text is None:
         raise BuildFailed(
-            f"The repository has no file {path!r}.",
+            f"Dockerfile {path!r} was not found in the repository.",
             where=path,
-            hint="Check the path of the Dockerfile; it counts from the application's folder.",
+            hint="Check the Dockerfile's path, which is relative to the application's directory.",
             component=request.component,
         )
-    beside = _text(root, f"{path}.dockerignore") if build.dockerfile_inline is None else None
-    ignore = beside if beside is not None else _text(root, posixpath.join(build.context, ".dockerignore"))
-    patterns = ignored_patterns(ignore or "")
-    return text, patterns + (exceptions(text) if patterns and build.dockerfile_inline is not None else [])
+    specific_ignore = _read_text(root, f"{path}.dockerignore") if build.dockerfile_inline is None else None
+    ignore = (
+        specific_ignore
+        if specific_ignore is not None
+        else _read_text(root, posixpath.join(build.context, ".dockerignore"))
+    )
+    patterns = parse_dockerignore(ignore or "")
+    return text, patterns + (copy_source_exceptions(text) if patterns and build.dockerfile_inline is not None else [])
 
 
-def _text(tree: Tree, path: str) -> str | None:
+def _read_text(tree: SourceTree, path: str) -> str | None:
     content = tree.read(posixpath.normpath(path))
     return None if content is None else content.decode("utf-8", "replace")
 
 
-def _inspected(client: Any, image: str) -> dict[str, Any] | None:
-    try:
-        found: dict[str, Any] = client.inspect_image(image)
-    except docker.errors.ImageNotFound:
-        return None
-    return found
-
-
-def _is_of(found: dict[str, Any], request: BuildRequest) -> bool:
-    labels = (found.get("Config") or {}).get("Labels") or {}
+def _belongs_to_app(existing: dict[str, Any], request: BuildRequest) -> bool:
+    labels = (existing.get("Config") or {}).get("Labels") or {}
     return labels.get(APP_LABEL) == request.app
 
 
-def _remove_images(client: Any, app: str) -> None:
+def _list_image_names(client: Any, app: str) -> list[str]:
+    """Return the tags of the application's images, and the IDs of the untagged ones."""
+    names = []
     for image in client.images(filters={"label": f"{APP_LABEL}={app}"}):
-        for name in [n for n in image.get("RepoTags") or [] if n != "<none>:<none>"] or [image["Id"]]:
-            try:
-                client.remove_image(name)
-            except docker.errors.ImageNotFound:
-                continue
-            except docker.errors.APIError as error:
-                if error.status_code != 409:
-                    raise
+        names += [tag for tag in image.get("RepoTags") or [] if tag != "<none>:<none>"] or [image["Id"]]
+    return names

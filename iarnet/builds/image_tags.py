@@ -1,26 +1,26 @@
-"""What an image is called: its content decides, so that what hasn't changed is not built again. Pure."""
+"""Content-based image tags, so that unchanged components are not rebuilt. Pure."""
 
 import hashlib
 import posixpath
 from collections.abc import Mapping
 
-from iarnet.models.component import Build
+from iarnet.models.component import BuildSpec
 from iarnet.models.hashing import compute_hash
-from iarnet.sources.base import Tree
+from iarnet.sources.base import SourceTree
 
 
-def content_hash(tree: Tree, build: Build) -> str:
-    """Of all that the build reads: its context and a Dockerfile that may lie outside of it.
+def hash_build_inputs(tree: SourceTree, build: BuildSpec) -> str:
+    """Return a hash of the build's inputs: its context, its overlay and its Dockerfile, which may be outside.
 
-    `tree` is the application's folder. Raises `NotFound` when there is no such context.
+    `tree` is the application's directory. Raises `NotFound` if the context doesn't exist.
     """
-    folder = tree.subtree(build.context) if posixpath.normpath(build.context) != "." else tree
-    recipe = tree.read(build.dockerfile) or b"" if build.dockerfile else b""
-    added = b"".join(_added(tree, source) for source, _ in build.overlay)
-    return hashlib.sha256(folder.hash.encode() + b"\0" + recipe + added).hexdigest()
+    context = tree.subtree(build.context) if posixpath.normpath(build.context) != "." else tree
+    dockerfile = tree.read(build.dockerfile) or b"" if build.dockerfile else b""
+    overlay = b"".join(_overlay_fingerprint(tree, source) for source, _ in build.overlay)
+    return hashlib.sha256(context.hash.encode() + b"\0" + dockerfile + overlay).hexdigest()
 
 
-def _added(tree: Tree, path: str) -> bytes:
+def _overlay_fingerprint(tree: SourceTree, path: str) -> bytes:
     if posixpath.normpath(path) == ".":
         return tree.hash.encode()
     if path in tree.paths():
@@ -31,13 +31,13 @@ def _added(tree: Tree, path: str) -> bytes:
 def image_name(
     app: str,
     content: str,
-    build: Build,
+    build: BuildSpec,
     *,
     args: Mapping[str, str] | None = None,
     base_images: Mapping[str, str] | None = None,
 ) -> str:
-    """`iarnet/{app}:{16 hex digits}`: components that are built alike share one image.
+    """Return `iarnet/{app}:{16 hex digits}`. Components with identical builds share one image.
 
-    `args` and `base_images` are those of the builder.
+    `args` and `base_images` are the builder's settings.
     """
     return f"iarnet/{app}:{compute_hash(app, content, build, dict(args or {}), dict(base_images or {}))}"

@@ -1,35 +1,41 @@
-"""The builder of a node whose engine may be found after the node has started."""
+"""A builder for a node that may find its Docker engine after startup."""
 
 from collections.abc import AsyncIterator, Callable
 
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.unavailable import AbsentBuilder
-from iarnet.models.component import Build
+from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
-from iarnet.sources.base import Tree
+from iarnet.sources.base import SourceTree
 
 
-class LateBuilder:
-    """Refuses to build until `use`; `make` turns the URL of an engine into its builder."""
+class LazyBuilder:
+    """Rejects builds until `use_engine` is called. `create` returns the builder for an engine URL."""
 
-    def __init__(self, make: Callable[[str], DockerBuilder]) -> None:
-        self._make = make
-        self._builder: DockerBuilder | AbsentBuilder = AbsentBuilder()
+    def __init__(self, create: Callable[[str], DockerBuilder]) -> None:
+        self._create = create
+        self._builder: DockerBuilder | UnavailableBuilder = UnavailableBuilder()
 
-    def use(self, url: str) -> None:
-        self._builder = self._make(url)
+    def use_engine(self, url: str) -> None:
+        """Send all further calls to the engine at `url`."""
+        self._builder = self._create(url)
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
+        """Build on the engine. Raises `PrerequisiteMissing` if there is none yet."""
         return await self._builder.build(request, on_line)
 
-    def name_image(self, app: str, tree: Tree, build: Build) -> str:
-        return self._builder.name_image(app, tree, build)
+    def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
+        """Return the content-based image name; this needs no engine."""
+        return self._builder.image_name_for(app, tree, build)
 
-    async def forget(self, app: str) -> None:
-        await self._builder.forget(app)
+    async def remove_images(self, app: str) -> None:
+        """Remove the application's unused images, if there is an engine."""
+        await self._builder.remove_images(app)
 
-    async def has(self, image: str) -> bool:
-        return await self._builder.has(image)
+    async def has_image(self, image: str) -> bool:
+        """Return whether there is an engine and it has the image."""
+        return await self._builder.has_image(image)
 
-    def export(self, image: str) -> AsyncIterator[bytes]:
-        return self._builder.export(image)
+    def export_image(self, image: str) -> AsyncIterator[bytes]:
+        """Stream the image from the engine as a `docker save` archive."""
+        return self._builder.export_image(image)

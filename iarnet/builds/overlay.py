@@ -1,24 +1,29 @@
-"""Files of the tree that are put on top of an image once it is built. Pure."""
+"""Overlays: files from the source tree that are added on top of a built image. Pure."""
 
 import json
 import posixpath
 from collections.abc import Iterable
 
-from iarnet.models.component import Build
+from iarnet.models.component import BuildSpec
 
 
-def layer(below: str, build: Build) -> Build:
-    """What is built on the image `below`: nothing but what is added to it."""
-    copies = [f"COPY {json.dumps([_source(source), target])}" for source, target in build.overlay]
-    return Build(context=".", dockerfile_inline="\n".join([f"FROM {below}", *copies, ""]), overlay=build.overlay)
+def overlay_build(base_image: str, build: BuildSpec) -> BuildSpec:
+    """Return a build that only copies the overlay's files onto `base_image`."""
+    copies = [f"COPY {json.dumps([_escape_glob(source), target])}" for source, target in build.overlay]
+    return BuildSpec(
+        context=".", dockerfile_inline="\n".join([f"FROM {base_image}", *copies, ""]), overlay=build.overlay
+    )
 
 
-def all_but(kept: Iterable[str]) -> list[str]:
-    """Patterns that ignore everything else. What a `.dockerignore` says does not hold for what is mounted."""
-    sources = [posixpath.normpath(source) for source in kept]
+def ignore_all_except(paths: Iterable[str]) -> list[str]:
+    """Return ignore patterns that exclude everything except `paths`.
+
+    An overlay replaces a bind mount, so the repository's `.dockerignore` doesn't apply to it.
+    """
+    sources = [posixpath.normpath(source) for source in paths]
     return [] if "." in sources else ["*", *(f"!{source}" for source in sources)]
 
 
-def _source(path: str) -> str:
-    """A name that looks like a pattern is meant as it is."""
-    return "".join(f"[{letter}]" if letter in "*?[" else letter for letter in path)
+def _escape_glob(path: str) -> str:
+    """Escape glob characters, so that `COPY` takes the path literally."""
+    return "".join(f"[{char}]" if char in "*?[" else char for char in path)

@@ -1,38 +1,40 @@
-"""The builder of a node that has no engine to build with."""
+"""The builder of a node that has no Docker engine."""
 
 from collections.abc import AsyncIterator, Callable
 
-from iarnet.builds.image_tags import content_hash, image_name
+from iarnet.builds.image_tags import hash_build_inputs, image_name
 from iarnet.errors import PrerequisiteMissing
-from iarnet.models.component import Build
+from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
-from iarnet.sources.base import Tree
+from iarnet.sources.base import SourceTree
 
 
-class AbsentBuilder:
-    """Refuses to build; what only needs images that can be pulled is deployed all the same."""
+class UnavailableBuilder:
+    """Rejects every build. Applications that use only prebuilt images can still be deployed."""
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
-        """Raises `PrerequisiteMissing`."""
+        """Raise `PrerequisiteMissing`."""
         raise PrerequisiteMissing(
-            f"{request.component} has to be built, and this node has no Docker engine to build with.",
+            f"{request.component} must be built, but this node has no Docker engine.",
             where=request.component,
-            hint="Start Docker here, or set docker.host; `iarnet doctor` says more.",
+            hint="Start Docker on this machine, or set docker.host. Run `iarnet doctor` for details.",
         )
 
-    def name_image(self, app: str, tree: Tree, build: Build) -> str:
-        """A name to plan with."""
-        return image_name(app, content_hash(tree, build), build)
+    def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
+        """Return an image name for planning, without any builder settings."""
+        return image_name(app, hash_build_inputs(tree, build), build)
 
-    async def forget(self, app: str) -> None:
+    async def remove_images(self, app: str) -> None:
+        """Do nothing; there are no images."""
         return
 
-    async def has(self, image: str) -> bool:
+    async def has_image(self, image: str) -> bool:
+        """Return False; there are no images."""
         return False
 
-    async def export(self, image: str) -> AsyncIterator[bytes]:
-        """Raises `PrerequisiteMissing`: there is nothing to export."""
+    async def export_image(self, image: str) -> AsyncIterator[bytes]:
+        """Raise `PrerequisiteMissing`."""
         raise PrerequisiteMissing(
-            f"This node has no image {image}.", where=image, hint="Start Docker here, or set docker.host."
+            f"This node has no image {image}.", where=image, hint="Start Docker on this machine, or set docker.host."
         )
         yield b""

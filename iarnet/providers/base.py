@@ -1,168 +1,237 @@
-"""The contract of everything that runs instances. `tests/contract/` holds each provider to it."""
+"""The provider interface: what IARNet needs from a platform that runs instances.
+
+The contract tests in `tests/contract/` run against every implementation.
+"""
 
 from collections.abc import AsyncIterator, Sequence
 from typing import Protocol
 
 from iarnet.models.component import EnvVar, HealthCheck
-from iarnet.models.instance import Instance, InstanceSpec, Listener, LogLine, LogQuery, Printed, ProbeResult
+from iarnet.models.instance import (
+    Instance,
+    InstanceSpec,
+    ListeningSocket,
+    LogLine,
+    LogQuery,
+    OutputChunk,
+    ProbeResult,
+)
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import Belonging
+from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
 
+LOCAL_PROVIDER_ID = "local-docker"
+"""ID of the Docker provider on the node's own machine."""
+
 
 class ImageSource(Protocol):
-    """Where an image can be had that a provider lacks: the engine that built it."""
+    """A source of images that a provider lacks, usually the engine that built them."""
 
-    async def has(self, image: str) -> bool: ...
+    async def has_image(self, image: str) -> bool:
+        """Return whether the source has the image."""
 
-    def export(self, image: str) -> AsyncIterator[bytes]:
-        """The image as a `docker save` archive, in chunks."""
+    def export_image(self, image: str) -> AsyncIterator[bytes]:
+        """Stream the image as a `docker save` archive."""
         ...
 
 
 class SecretReader(Protocol):
-    """The part of `Secrets` that an adapter needs, right before it uses a value."""
+    """Read-only access to secrets. Providers resolve a value immediately before they use it."""
 
     async def get(self, name: str) -> str:
-        """Raises `NotFound`."""
+        """Return the value of a secret. Raises `NotFound`."""
         ...
 
     async def resolve(self, env: EnvVar) -> str | None:
-        """The value with the secret in its place. Raises `NotFound` when the secret is gone."""
+        """Return the variable's value with its secret substituted. Raises `NotFound` if the secret is missing."""
         ...
 
 
-class Execution(Protocol):
-    """A command that runs in an instance. Whoever began it closes it."""
+class ExecSession(Protocol):
+    """A command running in an instance. The caller that started it must close it."""
 
-    async def read(self) -> Printed:
-        """Some of what it prints; no bytes when it has ended."""
+    async def read(self) -> OutputChunk:
+        """Return the next chunk of output; its data is empty once the command has exited."""
         ...
 
     async def write(self, data: bytes) -> None:
-        """For it to read. Raises `OSError` when it has ended."""
+        """Write to the command's stdin. Raises `OSError` if the command has exited."""
         ...
 
-    async def end_input(self) -> None:
-        """It has all that there is to read."""
+    async def close_stdin(self) -> None:
+        """Close the command's stdin. Its output can still be read."""
         ...
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Of its terminal."""
+        """Resize the command's TTY."""
         ...
 
     async def exit_code(self) -> int:
-        """Once it has ended."""
+        """Return the exit code. Valid only after the output has ended."""
         ...
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Close the connection to the command."""
 
 
 class Provider(Protocol):
-    """Every call but `execute` may be repeated without harm. All raise `ProviderUnavailable` for one that is away."""
+    """A platform that runs instances, such as one Docker engine.
+
+    Every method except `execute` is idempotent. Every method except `check_health` raises `ProviderUnavailable` if
+    the platform is unreachable.
+    """
 
     info: ProviderInfo
 
     async def capacity(self) -> Capacity:
-        """Measured now, not configured."""
+        """Return total, used and available resources, measured now rather than read from configuration."""
         ...
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
-        """Present already, or from `source`, or pulled; raises `ImageUnavailable` when none of them works."""
-        ...
+        """Make the image available: use the local copy, else load it from `source`, else pull it.
 
-    async def deploy(self, spec: InstanceSpec) -> Instance:
-        """Make it run, and the network and volumes that it needs. Returns once it is started, not ready.
-
-        Adopts an instance of this name when labels and spec hash match (starting it if it is stopped, unless it is a
-        job that has ended well), raises `SpecMismatch` when they don't, `StaleEpoch` when a newer epoch has been
-        here, `PortTaken` when a host port is held by something else, `ProviderRefused` for what it can't do.
+        Raises:
+            ImageUnavailable: The image could not be loaded or pulled.
         """
         ...
 
-    async def network(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
-        """The app's network with the address for the `slot`; made when it is missing, for `room` instances and their
-        successors, and the same each time. Only where `capabilities.gateway`. A further slot needs a network that is
-        there: else it raises `NotFound`."""
+    async def deploy(self, spec: InstanceSpec) -> Instance:
+        """Create and start an instance with its network and volumes, without waiting for readiness.
+
+        An existing instance with the same name, labels and spec hash is adopted. It is started if it is stopped,
+        unless it is a job that has succeeded.
+
+        Raises:
+            SpecMismatch: An instance with this name has other labels or another spec hash.
+            StaleEpoch: The provider has already seen a newer epoch of the application.
+            PortTaken: A host port is in use.
+            ProviderRefused: The provider doesn't support the spec.
+        """
+        ...
+
+    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+        """Return the application's network, creating it if necessary. Requires `capabilities.gateway`.
+
+        Repeated calls return the same subnet and address.
+
+        Args:
+            app: Application name.
+            address_index: Which of the network's gateway addresses to return; 0 is the primary one.
+            network_size: Number of instances that a new network must hold, in addition to their replacements during a
+                rolling update.
+
+        Raises:
+            NotFound: `address_index` is not 0 and the network doesn't exist yet.
+        """
         ...
 
     async def remove(self, name: str, epoch: int) -> None:
-        """Stop (SIGTERM, then SIGKILL after 10 s) and remove. Nothing there is fine; not ours is `SpecMismatch`."""
+        """Stop an instance (SIGTERM, then SIGKILL after 10 s by default) and remove it, if it exists.
+
+        Raises:
+            SpecMismatch: The name belongs to an unmanaged object.
+            StaleEpoch: The provider has already seen a newer epoch of the application.
+        """
         ...
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
-        """Remove the app's network here with all addresses, and these of its volumes (`{component}/{volume}`)."""
+        """Remove the application's network, its gateway addresses and the given volumes (`{component}/{volume}`)."""
         ...
 
-    async def owned(self, owner: str) -> list[Belonging]:
-        """Everything that carries the owner's mark, whatever it is called."""
+    async def list_managed(self, owner: str) -> list[ManagedResource]:
+        """List every resource that has the owner's label, regardless of its name."""
         ...
 
-    async def discard(self, belonging: Belonging, epoch: int) -> None:
-        """Stop and remove exactly this, by its ID. Nothing there is fine.
+    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+        """Stop and remove one managed resource by its ID, if it exists.
 
-        Raises `SpecMismatch` when it isn't ours, `Conflict` when something uses it, `StaleEpoch` as `remove`.
+        Raises:
+            SpecMismatch: The resource doesn't have the owner's label.
+            Conflict: The resource is in use.
+            StaleEpoch: The provider has already seen a newer epoch of the application.
         """
         ...
 
     async def restart(self, name: str) -> Instance:
-        """In place: same name, spec and address. Raises `NotFound`."""
+        """Restart an instance in place, keeping its name, spec and address. Raises `NotFound`."""
         ...
 
-    async def inspect(self, name: str) -> Instance | None: ...
+    async def inspect(self, name: str) -> Instance | None:
+        """Return the instance's current state, or None if there is no managed instance with this name."""
 
-    async def instances(self, owner: str, app: str | None = None) -> list[Instance]:
-        """All that carry our labels, running or not; filtered by the engine, not here."""
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List the owner's instances, running or not. The platform should filter by label, not the client."""
         ...
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
-        """Try once whether it answers. Raises `NotFound` when there is no such instance."""
+        """Run a health check once. Raises `NotFound` if the instance doesn't exist."""
         ...
 
-    async def listening(self, name: str) -> tuple[Listener, ...] | None:
-        """Where it takes connections, now; None when it can't be known. Raises `NotFound`."""
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the TCP sockets that the instance listens on, or None if the provider can't inspect them.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+        """
         ...
 
     async def execute(
-        self, name: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-    ) -> Execution:
-        """Run a command beside its program, in the same container. Each call runs it once more.
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> ExecSession:
+        """Start a command in the instance's container. Not idempotent: every call runs the command again.
 
-        `reads`: whether it has an input; `terminal`: it believes that a person sits there. Raises `NotFound`, and
-        `Conflict` when the instance does not run.
+        Args:
+            name: Instance name.
+            command: Argument vector.
+            stdin: Attach the command's stdin.
+            tty: Allocate a pseudo-terminal.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+            Conflict: The instance is not running.
         """
         ...
 
     def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
-        """Oldest first. Raises `NotFound`."""
+        """Stream the instance's log lines, oldest first. Raises `NotFound`."""
         ...
 
-    async def usage(self, owner: str) -> list[UsageSample]: ...
+    async def usage(self, owner: str) -> list[UsageSample]:
+        """Return a resource usage sample for each of the owner's running instances."""
 
     def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
-        """From now on, without end; raises `ProviderUnavailable` when the connection breaks.
+        """Stream the lifecycle events of the owner's instances, from now on and indefinitely.
 
-        Each comes as soon as it is known: of an instance that has ended, `inspect` may say more."""
+        Events are delivered as early as possible, so `inspect` may return more detail about an exited instance.
+
+        Raises:
+            ProviderUnavailable: The connection was lost.
+        """
         ...
 
-    async def host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
-        """Whether something can listen there for everybody; or, not `published`, for an application alone, at an
-        address of the host that nobody else has."""
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        """Return whether a host port can be bound.
+
+        With `published`, check the address on which ports are published. Otherwise check a host address that is
+        private to one application.
+        """
         ...
 
-    async def check(self) -> ProviderHealth:
-        """Never raises: what is wrong is in the answer."""
+    async def check_health(self) -> ProviderHealth:
+        """Check that the platform is reachable and usable. Never raises; problems are reported in the result."""
         ...
 
-    async def aclose(self) -> None: ...
+    async def aclose(self) -> None:
+        """Close all connections. Instances keep running."""
 
 
 class Providers(Protocol):
-    """The providers that this node can reach."""
+    """Lookup of the providers that this node is connected to."""
 
     def get(self, provider_id: str) -> Provider:
-        """Raises `NotFound`."""
+        """Return the provider with this ID. Raises `NotFound`."""
         ...
 
-    def all(self) -> list[Provider]: ...
+    def all(self) -> list[Provider]:
+        """Return all connected providers."""

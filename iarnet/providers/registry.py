@@ -1,4 +1,4 @@
-"""The providers that this node can reach: the Docker it finds by itself, and those that users register."""
+"""The registry of a node's providers: the local Docker engine and those that users register."""
 
 import asyncio
 import tempfile
@@ -7,40 +7,41 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from iarnet.docker_engine.connection import EngineConnection, TlsFiles
+from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
-from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration
-from iarnet.providers.base import Provider, SecretReader
-from iarnet.providers.docker.connection import Connection, TlsFiles
-from iarnet.providers.docker.gateway_container import Base
+from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, SecretReader
+from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.ssh import SshLogin, SshTunnel
-
-LOCAL = "local-docker"
 
 
-def default_sockets(home: Path, uid: int) -> tuple[str, ...]:
-    """Where engines listen: the system's, a rootless one, Docker Desktop's."""
+def default_docker_sockets(home: Path, uid: int) -> tuple[str, ...]:
+    """Return the usual socket URLs of the system engine, a rootless engine and Docker Desktop."""
     paths = (Path("/var/run/docker.sock"), Path(f"/run/user/{uid}/docker.sock"), home / ".docker/run/docker.sock")
     return tuple(f"unix://{path}" for path in paths)
 
 
 @dataclass(frozen=True)
 class DockerOptions:
-    """What all engines of this node have in common."""
+    """Options shared by all Docker providers of a node."""
 
     network_pool: str = "10.210.0.0/16"
     publish_address: str = "0.0.0.0"
     concurrency: int = 4
-    local: str = LOCAL
-    """What the engine of this machine is called."""
+    local_id: str = LOCAL_PROVIDER_ID
+    """Provider ID of the local engine."""
     gateway: bool = False
-    """One runs on this machine."""
-    companion: Base | None = None
-    """What one on another machine is made from; none: there are none."""
+    """Whether a gateway runs on this machine."""
+    gateway_image: GatewayImage | None = None
+    """Base image of the gateway containers on remote engines; None disables them."""
 
 
 class ProviderRegistry:
-    """Implements `Providers`. `owner` marks what its providers run; private files live as long as their provider."""
+    """Creates and holds a node's providers. Implements `Providers`.
+
+    `owner` labels everything that the providers create. Credential files are deleted when their provider is removed.
+    """
 
     def __init__(
         self, *, node: str, owner: str, secrets: SecretReader, docker: DockerOptions = DockerOptions()
@@ -53,59 +54,58 @@ class ProviderRegistry:
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
 
     def get(self, provider_id: str) -> Provider:
+        """Return the provider with this ID. Raises `NotFound`, which lists the known IDs."""
         if provider_id not in self._providers:
             known = ", ".join(sorted(self._providers)) or "none"
             raise NotFound(
-                f"There is no provider {provider_id} on {self._node}",
-                hint=f"known here: {known}; see `iarnet providers ls`",
+                f"Provider {provider_id} was not found on node {self._node}.",
+                hint=f"Known providers: {known}. See `iarnet providers ls`.",
             )
         return self._providers[provider_id]
 
     def all(self) -> list[Provider]:
+        """Return all providers in the order in which they were added."""
         return list(self._providers.values())
 
-    async def find_docker(self, urls: Iterable[str]) -> Provider | None:
-        """The first engine among `urls` that answers, as this machine's own, from then on always the same.
+    async def discover_local_docker(self, urls: Iterable[str]) -> Provider | None:
+        """Add the first reachable engine among `urls` as the local provider and return it.
 
-        None: there is none now; ask again later.
+        Once an engine is found, later calls return the same provider. Returns None if no engine is reachable yet.
         """
-        local = local_info(self._node, self._docker.local)
+        local = local_provider_info(self._node, self._docker.local_id)
         if local.id in self._providers:
             return self._providers[local.id]
         for url in urls:
-            provider = self._docker_provider(local, Connection(url))
-            if (await provider.check()).reachable:
+            provider = self._docker_provider(local, EngineConnection(url))
+            if (await provider.check_health()).reachable:
                 self._providers[local.id] = provider
                 return provider
             await provider.aclose()
         return None
 
     def add(self, provider: Provider) -> None:
-        """Raises `AlreadyExists`."""
+        """Add an existing provider object. Raises `AlreadyExists`."""
         if provider.info.id in self._providers:
-            raise AlreadyExists(f"There is a provider {provider.info.id} already", hint="choose another id")
+            raise AlreadyExists(f"Provider {provider.info.id} already exists.", hint="Choose another ID.")
         self._providers[provider.info.id] = provider
 
     async def register(self, registration: ProviderRegistration) -> Provider:
-        """Does not connect. Raises `AlreadyExists`, `InvalidInput`, and `NotFound` for a secret that is not there."""
+        """Create and add a provider from its registration, without connecting to it.
+
+        Raises:
+            AlreadyExists: The ID is in use.
+            InvalidInput: The type, URL or credentials are invalid.
+            NotFound: A referenced secret doesn't exist.
+        """
         if registration.id in self._providers:
-            raise AlreadyExists(f"There is a provider {registration.id} already", hint="choose another id")
-        provider, directory = await self._build(registration)
+            raise AlreadyExists(f"Provider {registration.id} already exists.", hint="Choose another ID.")
+        provider, directory = await self._create_provider(registration)
         self._providers[registration.id] = provider
         self._directories[registration.id] = directory
         return provider
 
-    async def try_out(self, registration: ProviderRegistration) -> ProviderHealth:
-        """Whether it can be reached with these credentials; nothing is kept. Raises as `register`."""
-        provider, directory = await self._build(registration)
-        try:
-            return await provider.check()
-        finally:
-            await provider.aclose()
-            await asyncio.to_thread(directory.cleanup)
-
-    async def forget(self, provider_id: str) -> None:
-        """Close it; its instances run on."""
+    async def unregister(self, provider_id: str) -> None:
+        """Close a provider and delete its credential files. Its instances keep running."""
         provider = self._providers.pop(provider_id, None)
         if provider is not None:
             await provider.aclose()
@@ -114,50 +114,60 @@ class ProviderRegistry:
             await asyncio.to_thread(directory.cleanup)
 
     async def aclose(self) -> None:
+        """Unregister and close all providers."""
         for provider_id in list(self._providers):
-            await self.forget(provider_id)
+            await self.unregister(provider_id)
 
-    async def _build(self, given: ProviderRegistration) -> tuple[Provider, tempfile.TemporaryDirectory[str]]:
-        if given.type != "docker":
+    async def _create_provider(
+        self, registration: ProviderRegistration
+    ) -> tuple[Provider, tempfile.TemporaryDirectory[str]]:
+        if registration.type != "docker":
             raise InvalidInput(
-                f"This node can't connect providers of type {given.type}", where="type", hint="it can connect: docker"
+                f"Provider type {registration.type} is not supported.", where="type", hint="Supported types: docker."
             )
         directory = tempfile.TemporaryDirectory(prefix="iarnet-")
         try:
-            connection = await self._connection(given, Path(directory.name))
+            connection = await self._connection(registration, Path(directory.name))
         except BaseException:
             directory.cleanup()
             raise
-        companion = None if given.config.get("gateway") == "false" else self._docker.companion
-        return self._docker_provider(info_of(given, self._node), connection, companion), directory
+        gateway_image = None if registration.config.get("gateway") == "false" else self._docker.gateway_image
+        return self._docker_provider(
+            registered_provider_info(registration, self._node), connection, gateway_image
+        ), directory
 
-    async def _connection(self, given: ProviderRegistration, directory: Path) -> Connection:
-        scheme = urlsplit(given.url).scheme
+    async def _connection(self, registration: ProviderRegistration, directory: Path) -> EngineConnection:
+        scheme = urlsplit(registration.url).scheme
         if scheme == "tcp":
-            return Connection(given.url, tls=await self._tls(given, directory))
+            return EngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
         if scheme == "ssh":
-            return Connection(given.url, tunnel=SshTunnel(given.url, await self._login(given, directory), directory))
-        return Connection(given.url)
+            return EngineConnection(
+                registration.url,
+                tunnel=SshTunnel(registration.url, await self._write_ssh_files(registration, directory), directory),
+            )
+        return EngineConnection(registration.url)
 
-    async def _tls(self, given: ProviderRegistration, directory: Path) -> TlsFiles | None:
-        if given.config.get("insecure") == "true":
+    async def _write_tls_files(self, registration: ProviderRegistration, directory: Path) -> TlsFiles | None:
+        if registration.config.get("insecure") == "true":
             return None
         files = TlsFiles(directory / "ca.pem", directory / "cert.pem", directory / "key.pem")
-        _write(files.ca, _needed(given.config, "ca_cert", "config"))
-        _write(files.cert, _needed(given.config, "client_cert", "config"))
-        _write(files.key, await self._secrets.get(_needed(given.secrets, "client_key", "secrets")))
+        _write_private_file(files.ca, _require(registration.config, "ca_cert", "config"))
+        _write_private_file(files.cert, _require(registration.config, "client_cert", "config"))
+        _write_private_file(
+            files.key, await self._secrets.get(_require(registration.secrets, "client_key", "secrets"))
+        )
         return files
 
-    async def _login(self, given: ProviderRegistration, directory: Path) -> SshLogin:
+    async def _write_ssh_files(self, registration: ProviderRegistration, directory: Path) -> SshLogin:
         key, hosts = directory / "key", directory / "known_hosts"
-        if "ssh_key" in given.secrets:
-            _write(key, await self._secrets.get(given.secrets["ssh_key"]))
-        if "known_hosts" in given.config:
-            _write(hosts, given.config["known_hosts"])
+        if "ssh_key" in registration.secrets:
+            _write_private_file(key, await self._secrets.get(registration.secrets["ssh_key"]))
+        if "known_hosts" in registration.config:
+            _write_private_file(hosts, registration.config["known_hosts"])
         return SshLogin(key if key.exists() else None, hosts if hosts.exists() else None)
 
     def _docker_provider(
-        self, info: ProviderInfo, connection: Connection, companion: Base | None = None
+        self, info: ProviderInfo, connection: EngineConnection, gateway_image: GatewayImage | None = None
     ) -> DockerProvider:
         return DockerProvider(
             info,
@@ -167,43 +177,43 @@ class ProviderRegistry:
             network_pool=self._docker.network_pool,
             publish_address=self._docker.publish_address,
             concurrency=self._docker.concurrency,
-            gateway=self._docker.gateway and info.id == self._docker.local,
-            companion=companion,
+            gateway=self._docker.gateway and info.id == self._docker.local_id,
+            gateway_image=gateway_image,
         )
 
 
-def local_info(node: str, id: str = LOCAL) -> ProviderInfo:
-    """What is known of this machine's engine before it has answered."""
+def local_provider_info(node: str, id: str = LOCAL_PROVIDER_ID) -> ProviderInfo:
+    """Return the description of the local engine before its first health check."""
     return ProviderInfo(id=id, name="Docker on this machine", type="docker", home=node)
 
 
-def info_of(given: ProviderRegistration, node: str) -> ProviderInfo:
-    """What is known of a provider before it has answered."""
-    address = urlsplit(given.url)
+def registered_provider_info(registration: ProviderRegistration, node: str) -> ProviderInfo:
+    """Return the description of a registered provider before its first health check."""
+    address = urlsplit(registration.url)
     return ProviderInfo(
-        id=given.id,
-        name=given.name,
-        type=given.type,
-        origin=given.origin,
+        id=registration.id,
+        name=registration.name,
+        type=registration.type,
+        origin=registration.origin,
         host=address.hostname or "localhost",
         port=address.port or 0,
         home=node,
-        labels=given.labels,
+        labels=registration.labels,
     )
 
 
-def _needed(given: dict[str, str], key: str, where: str) -> str:
-    if not given.get(key):
+def _require(values: dict[str, str], key: str, section: str) -> str:
+    if not values.get(key):
         raise InvalidInput(
-            f"A Docker engine over TCP needs {where}.{key}",
-            where=f"{where}.{key}",
-            hint="give `--config-value ca_cert=@FILE --config-value client_cert=@FILE --secret client_key=NAME`;"
-            " without TLS anyone could control that host",
+            f"A Docker engine over TCP requires {section}.{key}.",
+            where=f"{section}.{key}",
+            hint="Pass `--config-value ca_cert=@FILE --config-value client_cert=@FILE --secret "
+            "client_key=NAME`. Without TLS, anyone could control the host.",
         )
-    return given[key]
+    return values[key]
 
 
-def _write(path: Path, text: str) -> None:
-    """Readable by us alone from the first moment; OpenSSH wants the last line ended."""
+def _write_private_file(path: Path, text: str) -> None:
+    """Write a file that has mode 0600 from its creation. OpenSSH requires the final newline."""
     path.touch(mode=0o600)
     path.write_text(text if text.endswith("\n") else text + "\n")

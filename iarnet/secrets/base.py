@@ -1,42 +1,61 @@
-"""Sealed values. Everything else carries their names only."""
+"""The secret store interface and secret naming. All other code passes secret names, never values."""
 
 from typing import Protocol
 
 from iarnet.models.component import EnvVar
 
 
-def made_for(app: str) -> str:
-    """What the names of secrets begin with that a repository asks for: it names none that a person has stored."""
+def app_secret_prefix(app: str) -> str:
+    """Return the name prefix of the secrets that an application's repository refers to.
+
+    The prefix keeps a repository from naming a secret that a user has stored.
+    """
     return f"apps/{app}"
 
 
-def holding(credential: str) -> str:
-    """The secret with this credential, which is named with its folder or without: it must never be another
-    application's password."""
+def credential_secret_name(credential: str) -> str:
+    """Return the name of the secret that holds a Git credential.
+
+    `credential` may be given with or without the `credentials/` prefix. The result always has it, so it can never
+    name another application's password.
+    """
     return f"credentials/{credential.removeprefix('credentials/')}"
 
 
-class Secrets(Protocol):
-    """Names look like `apps/{app}/{component}/{name}` (made here) or `credentials/{name}` (stored by a person)."""
+class SecretStore(Protocol):
+    """A store of named secret values.
 
-    async def put(self, name: str, value: str) -> None: ...
+    Names have the form `apps/{app}/{component}/{name}` (generated) or `credentials/{name}` (stored by a user).
+    """
+
+    async def put(self, name: str, value: str) -> None:
+        """Store a secret, replacing any previous value."""
+        ...
 
     async def get(self, name: str) -> str:
-        """Raises `NotFound`."""
+        """Return the value of a secret. Raises `NotFound`."""
         ...
 
     async def ensure(self, name: str, length: int = 32) -> None:
-        """Make a random alphanumeric one unless it exists."""
+        """Generate a random alphanumeric secret of `length` characters unless the name already exists."""
         ...
 
-    async def delete(self, prefix: str) -> None: ...
+    async def delete(self, prefix: str) -> None:
+        """Delete the secret named `prefix` and all secrets below it."""
+        ...
 
-    async def names(self, prefix: str = "") -> list[str]: ...
+    async def names(self, prefix: str = "") -> list[str]:
+        """List the names of the secrets at and below `prefix`."""
+        ...
 
     async def resolve(self, env: EnvVar) -> str | None:
-        """The value with the secret in its place. Raises `NotFound` when the secret is gone."""
+        """Return the value of an environment variable with its secret substituted.
+
+        Raises:
+            NotFound: The secret no longer exists.
+        """
         ...
 
     def redact(self, text: str) -> str:
-        """The text with every secret value that this process has resolved replaced by `***`."""
+        """Replace every secret value that this process has read or written with `***`."""
         ...

@@ -1,63 +1,68 @@
-"""A tree as a tar stream: the same tree gives the same bytes."""
+"""Reproducible tar archives of Git trees: the same tree always yields the same bytes."""
 
 import io
 import posixpath
 import tarfile
 from collections.abc import Generator, Iterable, Iterator
 
-from iarnet.sources.ls_tree import Item
-from iarnet.sources.objects import GitTree, Objects
-from iarnet.sources.symlinks import stays_inside
+from iarnet.sources.git_objects import GitObjectReader, GitTree
+from iarnet.sources.ls_tree import TreeEntry
+from iarnet.sources.symlinks import is_link_inside_tree
 
-_CHUNK = 1024 * 1024
-_LONGEST = 4096
-"""Of a link's own path and of its target, `PATH_MAX`: no system follows a longer one, and to do so takes long."""
+_CHUNK_BYTES = 1024 * 1024
+_PATH_MAX = 4096
+"""`PATH_MAX`, the limit on a symlink's path and target. No system follows longer ones, and resolving them is slow."""
 
 
 def tar_stream(tree: GitTree) -> Generator[bytes]:
-    """In chunks of about 1 MiB. Links that leave the tree or are too long, and submodules that were not fetched,
-    are left out."""
+    """Stream a tree as a tar archive in chunks of about 1 MiB.
+
+    Unfetched submodules and symlinks that escape the tree or are too long are omitted.
+    """
     objects = tree.objects
-    items = [i for i in tree.items() if not i.is_submodule and not _too_long(i)]
+    items = [i for i in tree.list_entries() if not i.is_submodule and not _is_too_long(i)]
     links = {i.path: objects.read(i.sha).decode("utf-8", "surrogateescape") for i in items if i.is_link}
-    kept = [i for i in items if not i.is_link or stays_inside(links, i.path)]
-    return _coalesced(_blocks(kept, links, objects))
+    included = [i for i in items if not i.is_link or is_link_inside_tree(links, i.path)]
+    return _coalesce(_blocks(included, links, objects))
 
 
-def header(path: str, *, size: int = 0, mode: int = 0o644, kind: bytes = tarfile.REGTYPE, link: str = "") -> bytes:
-    """A tar header without time, owner or anything else that differs between machines."""
+def tar_header(
+    path: str, *, size: int = 0, mode: int = 0o644, kind: bytes = tarfile.REGTYPE, link: str = ""
+) -> bytes:
+    """Return a tar header without timestamps, owners or other machine-specific fields."""
     info = tarfile.TarInfo(path)
     info.size, info.mode, info.type, info.linkname = size, mode, kind, link
     return info.tobuf(tarfile.GNU_FORMAT, "utf-8", "surrogateescape")
 
 
-def padding(size: int) -> bytes:
+def tar_padding(size: int) -> bytes:
+    """Return the zero bytes that pad `size` bytes of content to a whole tar block."""
     return b"\0" * (-size % tarfile.BLOCKSIZE)
 
 
-END = b"\0" * tarfile.BLOCKSIZE * 2
+TAR_END = b"\0" * tarfile.BLOCKSIZE * 2
 
 
-def _too_long(item: Item) -> bool:
-    return item.is_link and max(item.size, len(item.path)) > _LONGEST
+def _is_too_long(item: TreeEntry) -> bool:
+    return item.is_link and max(item.size, len(item.path)) > _PATH_MAX
 
 
-def _blocks(items: Iterable[Item], links: dict[str, str], objects: Objects) -> Iterator[bytes]:
-    folders: set[str] = set()
+def _blocks(items: Iterable[TreeEntry], links: dict[str, str], objects: GitObjectReader) -> Iterator[bytes]:
+    directories: set[str] = set()
     for item in items:
-        for folder in _new_folders(item.path, folders):
-            yield header(folder, mode=0o755, kind=tarfile.DIRTYPE)
+        for directory in _new_directories(item.path, directories):
+            yield tar_header(directory, mode=0o755, kind=tarfile.DIRTYPE)
         if item.is_link:
-            yield header(item.path, mode=0o777, kind=tarfile.SYMTYPE, link=links[item.path])
+            yield tar_header(item.path, mode=0o777, kind=tarfile.SYMTYPE, link=links[item.path])
             continue
-        yield header(item.path, size=item.size, mode=0o755 if item.executable else 0o644)
-        yield from objects.chunks(item)
-        yield padding(item.size)
-    yield END
+        yield tar_header(item.path, size=item.size, mode=0o755 if item.executable else 0o644)
+        yield from objects.read_chunks(item)
+        yield tar_padding(item.size)
+    yield TAR_END
 
 
-def _new_folders(path: str, known: set[str]) -> list[str]:
-    """Folders have headers, or the reader would choose their rights."""
+def _new_directories(path: str, known: set[str]) -> list[str]:
+    """Return the parent directories that need a header. Without one, the extractor would choose their mode."""
     found = []
     while (path := posixpath.dirname(path)) and path not in known:
         known.add(path)
@@ -65,11 +70,11 @@ def _new_folders(path: str, known: set[str]) -> list[str]:
     return found[::-1]
 
 
-def _coalesced(blocks: Iterable[bytes]) -> Generator[bytes]:
+def _coalesce(blocks: Iterable[bytes]) -> Generator[bytes]:
     buffer = io.BytesIO()
     for block in blocks:
         buffer.write(block)
-        if buffer.tell() >= _CHUNK:
+        if buffer.tell() >= _CHUNK_BYTES:
             yield buffer.getvalue()
             buffer = io.BytesIO()
     yield buffer.getvalue()

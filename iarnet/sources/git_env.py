@@ -1,4 +1,4 @@
-"""The whole environment of a git process: nothing of the machine's or the user's configuration gets in."""
+"""The environment of Git subprocesses, isolated from system and user configuration."""
 
 import os
 import shlex
@@ -7,9 +7,9 @@ from pathlib import Path
 
 from iarnet.sources.url import RepositoryUrl
 
-Settings = tuple[tuple[str, str], ...]
+GitConfig = tuple[tuple[str, str], ...]
 
-_SAFE: Settings = (
+_HARDENED_CONFIG: GitConfig = (
     ("core.hooksPath", "/dev/null"),
     ("core.fsmonitor", "false"),
     ("credential.helper", ""),
@@ -18,11 +18,11 @@ _SAFE: Settings = (
     ("http.lowSpeedLimit", "1000"),
     ("http.lowSpeedTime", "30"),
     ("transfer.fsckObjects", "true"),
-    # Harmless mistakes of old commits in well-known repositories.
+    # Harmless defects in old commits of well-known repositories.
     ("fetch.fsck.badTimezone", "ignore"),
     ("fetch.fsck.missingSpaceBeforeDate", "ignore"),
     ("fetch.fsck.zeroPaddedFilemode", "ignore"),
-    # One pack a fetch, so that a fetch that went too far can be taken back.
+    # One pack per fetch, so that a failed or oversized fetch can be rolled back.
     ("fetch.unpackLimit", "1"),
     ("fetch.recurseSubmodules", "false"),
     ("gc.auto", "0"),
@@ -34,7 +34,11 @@ _SAFE: Settings = (
 
 @dataclass(frozen=True)
 class GitProgram:
-    """Absolute paths of `git` and `ssh` (empty: none here), an empty `home`, and what TLS needs on this machine."""
+    """How to run Git on this machine.
+
+    `git` and `ssh` are absolute paths (`ssh` is empty if it is not installed). `home` is an empty directory to use as
+    `HOME`. `ca_bundle` and `proxy` apply to HTTPS.
+    """
 
     git: str
     ssh: str
@@ -43,8 +47,12 @@ class GitProgram:
     proxy: str | None = None
 
 
-def environment(program: GitProgram, *, repository: Path | None = None, settings: Settings = ()) -> dict[str, str]:
-    """`settings` are Git configuration; they go through the environment, where nobody's `ps` shows them."""
+def build_git_env(program: GitProgram, *, repository: Path | None = None, config: GitConfig = ()) -> dict[str, str]:
+    """Build the complete environment of a Git subprocess.
+
+    `config` holds additional Git configuration. It is passed in the environment so that credentials do not show in
+    `ps`.
+    """
     env = {
         "PATH": os.pathsep.join((str(Path(program.git).parent), os.defpath)),
         "HOME": str(program.home),
@@ -67,31 +75,39 @@ def environment(program: GitProgram, *, repository: Path | None = None, settings
     if repository:
         env |= {"GIT_DIR": str(repository), "GIT_OBJECT_DIRECTORY": str(repository / "objects")}
     proxy = (("http.proxy", program.proxy),) if program.proxy else ()
-    return env | _configuration(_SAFE + proxy + settings)
+    return env | _config_to_env(_HARDENED_CONFIG + proxy + config)
 
 
-def pinned(url: RepositoryUrl, addresses: tuple[str, ...]) -> Settings:
-    """Allow this protocol only, and connect to these addresses whatever DNS says by then."""
-    allowed: Settings = ((f"protocol.{url.scheme}.allow", "always"),)
+def pin_remote(url: RepositoryUrl, addresses: tuple[str, ...]) -> GitConfig:
+    """Return Git configuration that allows only the URL's protocol and pins its host to `addresses`.
+
+    Pinning prevents DNS rebinding between the address check and the connection.
+    """
+    allowed: GitConfig = ((f"protocol.{url.scheme}.allow", "always"),)
     if url.scheme not in ("http", "https") or not addresses:
         return allowed
     hosts = ",".join(f"[{a}]" if ":" in a else a for a in addresses)
     return (*allowed, ("http.curloptResolve", f"{url.host}:{url.port}:{hosts}"))
 
 
-def ssh_command(program: GitProgram, url: RepositoryUrl, address: str, *, key: Path | None, known_hosts: Path) -> str:
-    """For GIT_SSH_COMMAND, which git gives to a shell: every word is quoted. Reads no file of the user's."""
+def build_ssh_command(
+    program: GitProgram, url: RepositoryUrl, address: str, *, key: Path | None, known_hosts: Path
+) -> str:
+    """Build the value of `GIT_SSH_COMMAND`, which ignores the user's SSH configuration and keys.
+
+    Git passes the value to a shell, so every argument is quoted.
+    """
     options = {
         "BatchMode": "yes",
         "StrictHostKeyChecking": "accept-new",
-        "UserKnownHostsFile": _path(known_hosts),
+        "UserKnownHostsFile": _quote_ssh_path(known_hosts),
         "GlobalKnownHostsFile": "/dev/null",
         "HostKeyAlias": url.host if url.port == 22 else f"[{url.host}]:{url.port}",
         "HostName": address,
         "CheckHostIP": "no",
         "IdentitiesOnly": "yes",
         "IdentityAgent": "none",
-        "IdentityFile": _path(key) if key else "none",
+        "IdentityFile": _quote_ssh_path(key) if key else "none",
         "PasswordAuthentication": "no",
         "KbdInteractiveAuthentication": "no",
         "ClearAllForwardings": "yes",
@@ -101,16 +117,16 @@ def ssh_command(program: GitProgram, url: RepositoryUrl, address: str, *, key: P
         "ServerAliveCountMax": "2",
         "LogLevel": "ERROR",
     }
-    words = [program.ssh, "-F", "/dev/null"]
-    return shlex.join(words + [word for name, value in options.items() for word in ("-o", f"{name}={value}")])
+    argv = [program.ssh, "-F", "/dev/null"]
+    return shlex.join(argv + [word for name, value in options.items() for word in ("-o", f"{name}={value}")])
 
 
-def _path(path: Path) -> str:
+def _quote_ssh_path(path: Path) -> str:
     return '"' + str(path).replace("%", "%%") + '"'
 
 
-def _configuration(settings: Settings) -> dict[str, str]:
-    env = {"GIT_CONFIG_COUNT": str(len(settings))}
-    for n, (key, value) in enumerate(settings):
+def _config_to_env(config: GitConfig) -> dict[str, str]:
+    env = {"GIT_CONFIG_COUNT": str(len(config))}
+    for n, (key, value) in enumerate(config):
         env |= {f"GIT_CONFIG_KEY_{n}": key, f"GIT_CONFIG_VALUE_{n}": value}
     return env

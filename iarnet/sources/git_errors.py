@@ -1,4 +1,4 @@
-"""What git's own words mean."""
+"""Translation of Git's error output into IARNet errors."""
 
 import re
 from pathlib import Path
@@ -25,83 +25,84 @@ _DENIED = re.compile(
     r"Authentication failed|could not read (Username|Password)|returned error: 40[13]\b|not authorized|access denied",
     re.IGNORECASE,
 )
-_NOT_THERE = re.compile(
+_NOT_FOUND = re.compile(
     r"returned error: 4(04|10)\b|repository .*not found|not found: did you run|could not be found"
     r"|does not appear to be a git repository|no such file or directory|not valid: is this a git repository",
     re.IGNORECASE,
 )
 _REDIRECT = re.compile(r"returned error: 30[12378]\b")
-# Not where the server says it of its own.
-_NO_ROOM = re.compile(r"(?m)^(?!remote:).*(No space left on device|Disk quota exceeded)")
-_OBJECT = re.compile(r"fsck error|in object [0-9a-f]{40}: ")
+# Lines that start with `remote:` describe the server's disk, not ours.
+_DISK_FULL = re.compile(r"(?m)^(?!remote:).*(No space left on device|Disk quota exceeded)")
+_MALFORMED_OBJECT = re.compile(r"fsck error|in object [0-9a-f]{40}: ")
 
 
-def is_redirect(err: str) -> bool:
-    return bool(_REDIRECT.search(err))
+def is_redirect(stderr: str) -> bool:
+    """Return whether Git's stderr reports an HTTP redirect."""
+    return bool(_REDIRECT.search(stderr))
 
 
-def is_unknown_object(err: str) -> bool:
-    """The server won't give a commit by its name, or doesn't have it."""
-    return bool(_NO_REF.search(err))
+def is_unknown_object(stderr: str) -> bool:
+    """Return whether the server does not have the requested commit or refuses to serve it by SHA."""
+    return bool(_NO_REF.search(stderr))
 
 
-def local_failure(command: str, err: str) -> IarnetError:
-    """Of a git that asks no server."""
-    if _NO_ROOM.search(err):
-        return _no_room()
-    log = tuple(readable(err).splitlines()[-10:])
-    return SourceError(
-        f"git {command} failed: {log[-1] if log else 'it did not say why'}", hint="See the log.", log=log
+def classify_local_git_error(command: str, stderr: str) -> IarnetError:
+    """Translate the stderr of a failed Git command that does not contact a server."""
+    if _DISK_FULL.search(stderr):
+        return _disk_full_error()
+    log = tuple(strip_control_characters(stderr).splitlines()[-10:])
+    return SourceError(f"git {command} failed: {log[-1] if log else 'no error output'}", hint="See the log.", log=log)
+
+
+def classify_remote_git_error(stderr: str, *, where: str, authenticated: bool) -> IarnetError:
+    """Translate the stderr of a failed remote Git command. `authenticated` says whether a credential was used."""
+    if _DISK_FULL.search(stderr):
+        return _disk_full_error()
+    log = tuple(strip_control_characters(stderr).splitlines()[-10:])
+    access_hint = (
+        "Check the credential and its permissions." if authenticated else "Provide a credential with read access."
     )
-
-
-def failure(err: str, *, where: str, authenticated: bool) -> IarnetError:
-    """The error that stands for this output of a git that failed. `authenticated`: a credential was used."""
-    if _NO_ROOM.search(err):
-        return _no_room()
-    log = tuple(readable(err).splitlines()[-10:])
-    access = "Check the credential's value and rights." if authenticated else "Give a credential that may read it."
-    if _NOT_ALLOWED.search(err):
-        return InvalidUrl("This kind of address is not allowed.", where=where, hint="Use https or ssh.")
-    if is_unknown_object(err):
+    if _NOT_ALLOWED.search(stderr):
+        return InvalidUrl("This URL protocol is not allowed.", where=where, hint="Use https or ssh.")
+    if is_unknown_object(stderr):
         return RefNotFound("The repository has no such branch, tag or commit.", where=where, hint="Check the ref.")
-    if _HOST_KEY.search(err):
-        hint = "If the change is right, remove the host from known_hosts in the sources directory."
-        return AccessDenied("The server's host key is not the one seen before.", where=where, hint=hint, log=log)
-    if _SSH_KEY.search(err) or _DENIED.search(err):
-        return AccessDenied("The repository's server refuses access.", where=where, hint=access, log=log)
-    if _NOT_THERE.search(err):
-        hint = f"Check the address. Servers also answer so for a private repository. {access}"
-        return RepositoryNotFound("There is no repository at this address.", where=where, hint=hint, log=log)
-    if _OBJECT.search(err):
+    if _HOST_KEY.search(stderr):
+        hint = "If the change is expected, remove the host from known_hosts in the sources directory."
+        return AccessDenied("The server's SSH host key has changed.", where=where, hint=hint, log=log)
+    if _SSH_KEY.search(stderr) or _DENIED.search(stderr):
+        return AccessDenied("The Git server denied access.", where=where, hint=access_hint, log=log)
+    if _NOT_FOUND.search(stderr):
+        hint = f"Check the URL. Servers also report private repositories as not found. {access_hint}"
+        return RepositoryNotFound("Repository not found.", where=where, hint=hint, log=log)
+    if _MALFORMED_OBJECT.search(stderr):
         hint = "Repair the repository's history (git fsck names the object) and push again."
         return SourceError("The repository has a malformed object.", where=where, hint=hint, log=log)
-    return SourceError("The repository can't be fetched.", where=where, hint=_advice(err), log=log)
+    return SourceError("Failed to fetch the repository.", where=where, hint=_fetch_hint(stderr), log=log)
 
 
-def not_in_git(folder: Path) -> RepositoryNotFound:
-    """For a folder of this machine, which no server can be hiding."""
-    git = f"git -C {quote(str(folder))}"
-    hint = f"Make it one: {git} init && {git} add -A && {git} commit -m first"
-    if whole := next((parent for parent in folder.parents if (parent / ".git").exists()), None):
-        part = folder.relative_to(whole)
-        hint = f"It is a part of one: iarnet deploy {quote(str(whole))} --subdir {quote(str(part))}"
-    return RepositoryNotFound("This folder is no Git repository.", where=str(folder), hint=hint)
+def not_a_repository_error(directory: Path) -> RepositoryNotFound:
+    """Return the error for a local directory that is not a Git repository, with a command that fixes it."""
+    git = f"git -C {quote(str(directory))}"
+    hint = f"Create one: {git} init && {git} add -A && {git} commit -m first"
+    if repository := next((parent for parent in directory.parents if (parent / ".git").exists()), None):
+        subdir = directory.relative_to(repository)
+        hint = f"It is inside a repository: iarnet deploy {quote(str(repository))} --subdir {quote(str(subdir))}"
+    return RepositoryNotFound("The directory is not a Git repository.", where=str(directory), hint=hint)
 
 
-def readable(text: str) -> str:
-    """Without what could move a terminal's cursor or hide text."""
+def strip_control_characters(text: str) -> str:
+    """Remove escape sequences and control characters that could move a terminal's cursor or hide text."""
     return _CONTROL.sub("", text.replace("\r", "\n"))
 
 
-def _no_room() -> StoreUnavailable:
-    hint = "Make room on the disk of the data directory; what waits for it goes on then."
-    return StoreUnavailable("There is no room left for the code of applications.", where="data_dir", hint=hint)
+def _disk_full_error() -> StoreUnavailable:
+    hint = "Free up space in the data directory. Pending operations then continue automatically."
+    return StoreUnavailable("No disk space is left for application source code.", where="data_dir", hint=hint)
 
 
-def _advice(err: str) -> str:
-    if re.search(r"certificate|SSL", err):
-        return "Give the bundle of your certificate authority as git.ca_bundle."
-    if re.search(r"timed out|too slow|Connection (refused|reset)|Failed to connect", err, re.IGNORECASE):
-        return "Check that the server can be reached from this machine, then try again."
-    return "The last lines of git's output say why; try again when that is mended."
+def _fetch_hint(stderr: str) -> str:
+    if re.search(r"certificate|SSL", stderr):
+        return "Set git.ca_bundle to the certificate bundle of your CA."
+    if re.search(r"timed out|too slow|Connection (refused|reset)|Failed to connect", stderr, re.IGNORECASE):
+        return "Check that the server is reachable from this machine, then try again."
+    return "See the last lines of the Git output for the cause, fix it and try again."

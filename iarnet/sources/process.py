@@ -1,4 +1,4 @@
-"""Running one program to its end, or ending it with all its children."""
+"""Running of a subprocess to completion, killing its process group on error or cancellation."""
 
 import asyncio
 import contextlib
@@ -9,44 +9,56 @@ from dataclasses import dataclass
 
 from iarnet.errors import SourceError
 
-_ERRORS_KEPT = 64_000
-_WATCH_S = 0.1
+_STDERR_TAIL_BYTES = 64_000
+_WATCH_INTERVAL_S = 0.1
 
 
 @dataclass(frozen=True)
-class Finished:
-    code: int
-    out: bytes
-    err: str
+class ProcessResult:
+    """The exit code and output of a process. `stderr` holds only the last 64 kB."""
+
+    returncode: int
+    stdout: bytes
+    stderr: str
 
 
-async def run(
+async def run_process(
     argv: Sequence[str],
     *,
     env: Mapping[str, str],
     cwd: str = "/",
     watch: Callable[[], None] | None = None,
     out_limit: int = 64_000_000,
-) -> Finished:
-    """`env` is the whole environment. When `watch` (called ten times a second) raises, or the caller is cancelled,
-    the program's process group is killed. More than `out_limit` bytes of output are a `SourceError`."""
-    process = await _started(argv, env, cwd)
+) -> ProcessResult:
+    """Run a program and collect its output.
+
+    Args:
+        argv: The program and its arguments.
+        env: The complete environment; nothing is inherited.
+        cwd: The working directory.
+        watch: Called ten times per second. If it raises, the process group is killed, as it is on cancellation.
+        out_limit: Maximum size of stdout in bytes.
+
+    Raises:
+        SourceError: The output exceeds `out_limit`.
+    """
+    process = await _start(argv, env, cwd)
     try:
         async with asyncio.TaskGroup() as tasks:
-            out = tasks.create_task(_all(process.stdout, out_limit))
-            err = tasks.create_task(_last(process.stderr))
-            ended = tasks.create_task(process.wait())
-            while watch and not ended.done():
-                await asyncio.wait({ended}, timeout=_WATCH_S)
+            out = tasks.create_task(_read_all(process.stdout, out_limit))
+            err = tasks.create_task(_read_tail(process.stderr))
+            exited = tasks.create_task(process.wait())
+            while watch and not exited.done():
+                await asyncio.wait({exited}, timeout=_WATCH_INTERVAL_S)
                 watch()
     except ExceptionGroup as group:
         raise group.exceptions[0] from None
     finally:
         await _kill(process)
-    return Finished(ended.result(), out.result(), err.result())
+    return ProcessResult(exited.result(), out.result(), err.result())
 
 
-async def _started(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> asyncio.subprocess.Process:
+async def _start(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> asyncio.subprocess.Process:
     starting = asyncio.create_task(
         asyncio.create_subprocess_exec(
             *argv,
@@ -61,31 +73,29 @@ async def _started(argv: Sequence[str], env: Mapping[str, str], cwd: str) -> asy
     try:
         return await asyncio.shield(starting)
     except asyncio.CancelledError:
-        # It may have children already, of which asyncio knows nothing.
+        # The process may already have children, which asyncio does not track.
         await _kill(await starting)
         raise
 
 
-async def _all(stream: asyncio.StreamReader | None, limit: int) -> bytes:
+async def _read_all(stream: asyncio.StreamReader | None, limit: int) -> bytes:
     chunks = bytearray()
     while stream and (chunk := await stream.read(65_536)):
         chunks += chunk
         if len(chunks) > limit:
-            raise SourceError(
-                "The server sent more than any repository should.", hint="Give a full commit as the ref."
-            )
+            raise SourceError("The Git server's response is too large.", hint="Specify a full commit SHA as the ref.")
     return bytes(chunks)
 
 
-async def _last(stream: asyncio.StreamReader | None) -> str:
-    kept = b""
+async def _read_tail(stream: asyncio.StreamReader | None) -> str:
+    tail = b""
     while stream and (chunk := await stream.read(65_536)):
-        kept = (kept + chunk)[-_ERRORS_KEPT:]
-    return kept.decode("utf-8", "replace")
+        tail = (tail + chunk)[-_STDERR_TAIL_BYTES:]
+    return tail.decode("utf-8", "replace")
 
 
 async def _kill(process: asyncio.subprocess.Process) -> None:
-    """Also when the leader has ended: its children may not have."""
+    """Kill the process group even if its leader has exited, because children may still be running."""
     with contextlib.suppress(ProcessLookupError, PermissionError):
         os.killpg(process.pid, signal.SIGKILL)
     await asyncio.shield(process.wait())

@@ -1,37 +1,44 @@
-"""From the name that a person gives to a commit."""
+"""Resolution of branch and tag names to commits."""
 
 import difflib
 import re
 
 from iarnet.errors import InvalidUrl, RefNotFound
-from iarnet.sources.remote import Remote
-from iarnet.sources.url import is_commit
+from iarnet.sources.remote import GitRemote
+from iarnet.sources.url import is_full_sha
 
 _SHORT_COMMIT = re.compile(r"[0-9a-f]{7,39}")
-_NAMED = re.compile(r"^refs/(?:heads|tags)/(.*[^}])$")
+_BRANCH_OR_TAG = re.compile(r"^refs/(?:heads|tags)/(.*[^}])$")
 
 
-async def find_commit(remote: Remote, ref: str) -> str:
-    """The commit of a branch, a tag or the default branch (`""`). Raises `RefNotFound`, naming what there is."""
-    found = await remote.refs(*preferred(ref))
-    for name in preferred(ref):
+async def find_commit(remote: GitRemote, ref: str) -> str:
+    """Resolve a branch, a tag or the default branch (`""`) to a commit SHA.
+
+    Raises:
+        RefNotFound: The ref does not exist. The hint lists similar refs.
+    """
+    found = await remote.list_refs(*candidate_ref_names(ref))
+    for name in candidate_ref_names(ref):
         if name in found:
-            return _supported(found[name])
-    every = await remote.refs()
-    if _SHORT_COMMIT.fullmatch(ref) and len(tips := {sha for sha in every.values() if sha.startswith(ref)}) == 1:
+            return _require_sha1(found[name])
+    all_refs = await remote.list_refs()
+    if _SHORT_COMMIT.fullmatch(ref) and len(tips := {sha for sha in all_refs.values() if sha.startswith(ref)}) == 1:
         return tips.pop()
-    raise _no_ref(ref, every)
+    raise _ref_not_found(ref, all_refs)
 
 
-def _supported(sha: str) -> str:
-    if not is_commit(sha):
-        hint = "Convert it to SHA-1 object names, or import a mirror that has them."
-        raise InvalidUrl("The repository names its objects by SHA-256, which is not supported.", hint=hint)
+def _require_sha1(sha: str) -> str:
+    if not is_full_sha(sha):
+        hint = "Convert it to the SHA-1 object format, or import a SHA-1 mirror."
+        raise InvalidUrl("The repository uses the SHA-256 object format, which is not supported.", hint=hint)
     return sha
 
 
-def preferred(ref: str) -> list[str]:
-    """Where the ref may be, best first; an annotated tag's commit (`^{}`) before the tag."""
+def candidate_ref_names(ref: str) -> list[str]:
+    """Return the full ref names that `ref` may stand for, best match first.
+
+    The commit of an annotated tag (`^{}`) comes before the tag object.
+    """
     if ref in ("", "HEAD"):
         return ["HEAD"]
     if ref.startswith("refs/"):
@@ -39,15 +46,15 @@ def preferred(ref: str) -> list[str]:
     return [f"refs/heads/{ref}", f"refs/tags/{ref}^{{}}", f"refs/tags/{ref}"]
 
 
-def _no_ref(ref: str, every: dict[str, str]) -> RefNotFound:
-    if not every:
+def _ref_not_found(ref: str, all_refs: dict[str, str]) -> RefNotFound:
+    if not all_refs:
         return RefNotFound("The repository is empty.", hint="Push a commit to it.")
-    names = sorted(match[1] for name in every if (match := _NAMED.match(name)))
-    near = ", ".join(difflib.get_close_matches(ref, names, n=3, cutoff=0.5) or names[:5]) or "none"
+    names = sorted(match[1] for name in all_refs if (match := _BRANCH_OR_TAG.match(name)))
+    suggestions = ", ".join(difflib.get_close_matches(ref, names, n=3, cutoff=0.5) or names[:5]) or "none"
     if not ref:
-        hint = f"Give one of its branches as ref. There are, for example: {near}."
+        hint = f"Specify a branch as the ref. Available refs include: {suggestions}."
         return RefNotFound("The repository has no default branch.", hint=hint)
-    hint = f"There are, for example: {near}."
+    hint = f"Available refs include: {suggestions}."
     if _SHORT_COMMIT.fullmatch(ref):
-        hint = "Give all 40 digits of a commit: servers know no abbreviations."
+        hint = "Specify all 40 digits of the commit: Git servers do not resolve abbreviated SHAs."
     return RefNotFound(f"The repository has no branch or tag {ref!r}.", where=ref, hint=hint)

@@ -1,4 +1,4 @@
-"""One conversation with the repository of somebody else."""
+"""Access to remote Git repositories, with URL policy, credentials and redirect handling."""
 
 import base64
 import contextlib
@@ -11,21 +11,26 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
-from iarnet.secrets.base import Secrets, holding
-from iarnet.sources.git_env import GitProgram, Settings, environment, pinned, ssh_command
-from iarnet.sources.git_errors import failure, is_redirect, is_unknown_object, not_in_git
-from iarnet.sources.process import Finished, run
-from iarnet.sources.ssrf_guard import addresses_of, refuse_private
-from iarnet.sources.url import RepositoryUrl, parse_url
+from iarnet.secrets.base import SecretStore, credential_secret_name
+from iarnet.sources.git_env import GitConfig, GitProgram, build_git_env, build_ssh_command, pin_remote
+from iarnet.sources.git_errors import (
+    classify_remote_git_error,
+    is_redirect,
+    is_unknown_object,
+    not_a_repository_error,
+)
+from iarnet.sources.process import ProcessResult, run_process
+from iarnet.sources.ssrf_guard import reject_private_addresses, resolve_repository_host
+from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
-_HOPS = 4
+_MAX_ATTEMPTS = 4
 _LOCATION = re.compile(r"<= Recv header: location: (\S+)", re.IGNORECASE)
-_SERVICE = re.compile(r"/info/refs\?service=git-upload-pack$")
+_UPLOAD_PACK_SUFFIX = re.compile(r"/info/refs\?service=git-upload-pack$")
 
 
 @dataclass(frozen=True)
-class Rules:
-    """Which addresses are allowed."""
+class GitUrlPolicy:
+    """Which repository URLs are allowed in addition to HTTPS and SSH on public hosts."""
 
     file: bool = False
     http: bool = False
@@ -33,162 +38,186 @@ class Rules:
 
 
 @dataclass
-class Remotes:
-    """Opens repositories under these rules. `keys` is a private folder for keys in use and known hosts."""
+class GitRemoteConnector:
+    """Opens remote repositories under a URL policy.
+
+    `keys` is a private directory for temporary SSH key files and `known_hosts`.
+    """
 
     program: GitProgram
-    rules: Rules
+    policy: GitUrlPolicy
     keys: Path
-    secrets: Secrets | None
+    secrets: SecretStore | None
 
     @contextlib.asynccontextmanager
-    async def open(self, url: str, credential: str | None) -> AsyncIterator["Remote"]:
-        """Raises `InvalidUrl`, `SourceError`, and `NotFound` when there is no such credential."""
-        parsed = self._parsed(url)
-        secret = await self._secret(credential) if credential else None
+    async def open(self, url: str, credential: str | None) -> AsyncIterator["GitRemote"]:
+        """Validate a URL and yield a remote that authenticates with the named credential.
+
+        Raises `InvalidUrl`, `SourceError`, or `NotFound` if the credential does not exist.
+        """
+        parsed = self._parse(url)
+        secret = await self._load_credential(credential) if credential else None
         with contextlib.ExitStack() as stack:
             key = stack.enter_context(_key_file(self.keys, secret)) if secret and parsed.scheme == "ssh" else None
             header = _authorization(parsed, secret) if secret and not key else ()
             redact = self.secrets.redact if self.secrets else str
-            access = _Access(parsed.origin, credential, header, key, redact)
-            yield Remote(self, parsed, await self.addresses(parsed), access)
+            access = _RemoteAuth(parsed.origin, credential, header, key, redact)
+            yield GitRemote(self, parsed, await self.resolve_host(parsed), access)
 
-    def credential_for(self, remote: "Remote", url: str) -> str | None:
-        """The credential of `remote`, for another repository at the origin that it was given for."""
+    def credential_for(self, remote: "GitRemote", url: str) -> str | None:
+        """Return the credential of `remote` if `url` has the origin it was given for, else None."""
         access = remote.access
-        return access.credential if self._parsed(url).origin == access.origin else None
+        return access.credential if self._parse(url).origin == access.origin else None
 
-    async def addresses(self, url: RepositoryUrl) -> tuple[str, ...]:
+    async def resolve_host(self, url: RepositoryUrl) -> tuple[str, ...]:
+        """Resolve and check the URL's host. The result is empty for local paths and proxied URLs."""
         if url.scheme == "file":
             return ()
         if self.program.proxy and url.scheme != "ssh":
-            # Names are the proxy's to resolve and to judge; addresses are still ours.
+            # The proxy resolves and vets hostnames. IP literals are still checked here.
             with contextlib.suppress(ValueError):
-                refuse_private(url.host, () if self.rules.private_hosts else (url.host,))
+                reject_private_addresses(url.host, () if self.policy.private_hosts else (url.host,))
             return ()
-        return await addresses_of(url.host, url.port, allow_private=self.rules.private_hosts)
+        return await resolve_repository_host(url.host, url.port, allow_private=self.policy.private_hosts)
 
-    def _parsed(self, url: str) -> RepositoryUrl:
-        return parse_url(url, allow_file=self.rules.file, allow_http=self.rules.http)
+    def _parse(self, url: str) -> RepositoryUrl:
+        return parse_repository_url(url, allow_file=self.policy.file, allow_http=self.policy.http)
 
-    async def _secret(self, credential: str) -> str:
+    async def _load_credential(self, credential: str) -> str:
         if self.secrets is None:
             raise PrerequisiteMissing(
-                "This node keeps no secrets.", where=credential, hint="Configure secrets.key_file."
+                "This node has no secret store.", where=credential, hint="Configure secrets.key_file."
             )
-        return await self.secrets.get(holding(credential))
+        return await self.secrets.get(credential_secret_name(credential))
 
 
 @dataclass(frozen=True)
-class _Access:
+class _RemoteAuth:
     origin: str
     credential: str | None
-    header: Settings = field(repr=False)
+    header: GitConfig = field(repr=False)
     key: Path | None
     redact: Callable[[str], str] = field(repr=False)
 
 
 @dataclass
-class Remote:
-    """`url` changes when the server redirects to another address that is allowed."""
+class GitRemote:
+    """An open remote repository. `url` changes when the server redirects to another allowed URL."""
 
-    door: Remotes
+    connector: GitRemoteConnector
     url: RepositoryUrl
     addresses: tuple[str, ...]
-    access: _Access
+    access: _RemoteAuth
 
-    async def refs(self, *patterns: str) -> dict[str, str]:
-        """Ref -> object, of those that end with a pattern; `HEAD` is the default branch."""
-        done = await self._talk(lambda url: ["ls-remote", "-q", "--", url, *patterns])
-        lines = (line.split("\t", 1) for line in done.out.decode("utf-8", "replace").splitlines())
+    async def list_refs(self, *patterns: str) -> dict[str, str]:
+        """Map the refs that end with one of `patterns` to their SHAs. `HEAD` is the default branch."""
+        result = await self._run_git(lambda url: ["ls-remote", "-q", "--", url, *patterns])
+        lines = (line.split("\t", 1) for line in result.stdout.decode("utf-8", "replace").splitlines())
         return {name: sha for sha, name in (line for line in lines if len(line) == 2)}
 
     async def fetch(
         self, repository: Path, *specs: str, depth: int | None, watch: Callable[[], None] | None = None
     ) -> bool:
-        """Into a bare repository; without `depth` the whole history. False when the server has no such object."""
-        how = [f"--depth={depth}"] if depth else ["--unshallow"] if (repository / "shallow").exists() else []
-        words = ["fetch", "-q", "--no-tags", "--no-write-fetch-head", "--refmap=", "--no-auto-gc", *how]
-        done = await self._talk(
-            lambda url: [*words, "--", url, *specs], repository=repository, watch=watch, may_miss=True
-        )
-        return done.code == 0
+        """Fetch refspecs into a bare repository, with full history if `depth` is None.
 
-    async def _talk(
+        Returns:
+            False if the server does not have the requested object.
+        """
+        depth_options = (
+            [f"--depth={depth}"] if depth else ["--unshallow"] if (repository / "shallow").exists() else []
+        )
+        args = ["fetch", "-q", "--no-tags", "--no-write-fetch-head", "--refmap=", "--no-auto-gc", *depth_options]
+        result = await self._run_git(
+            lambda url: [*args, "--", url, *specs], repository=repository, watch=watch, allow_missing=True
+        )
+        return result.returncode == 0
+
+    async def _run_git(
         self,
-        words: Callable[[str], list[str]],
+        args: Callable[[str], list[str]],
         *,
         repository: Path | None = None,
         watch: Callable[[], None] | None = None,
-        may_miss: bool = False,
-    ) -> Finished:
-        for _ in range(_HOPS):
-            argv = [self.door.program.git, *words(self.url.text)]
-            done = await run(argv, env=self._environment(repository), watch=watch)
-            if done.code == 0 or (may_miss and is_unknown_object(done.err)):
-                return done
-            if not is_redirect(done.err):
+        allow_missing: bool = False,
+    ) -> ProcessResult:
+        for _ in range(_MAX_ATTEMPTS):
+            argv = [self.connector.program.git, *args(self.url.text)]
+            result = await run_process(argv, env=self._environment(repository), watch=watch)
+            if result.returncode == 0 or (allow_missing and is_unknown_object(result.stderr)):
+                return result
+            if not is_redirect(result.stderr):
                 break
-            await self._follow()
-        raise self._failure(done.err)
+            await self._follow_redirect()
+        raise self._to_error(result.stderr)
 
-    def _failure(self, err: str) -> IarnetError:
-        found = failure(self.access.redact(err), where=self._place(), authenticated=bool(self.access.credential))
-        folder = Path(self.url.path)
-        is_folder = self.url.scheme == "file" and folder.is_dir()
-        return not_in_git(folder) if is_folder and isinstance(found, RepositoryNotFound) else found
+    def _to_error(self, stderr: str) -> IarnetError:
+        found = classify_remote_git_error(
+            self.access.redact(stderr), where=self._location(), authenticated=bool(self.access.credential)
+        )
+        directory = Path(self.url.path)
+        is_directory = self.url.scheme == "file" and directory.is_dir()
+        return not_a_repository_error(directory) if is_directory and isinstance(found, RepositoryNotFound) else found
 
     def _environment(self, repository: Path | None = None) -> dict[str, str]:
-        settings = pinned(self.url, self.addresses) + self.access.header
-        env = environment(self.door.program, repository=repository, settings=settings)
+        config = pin_remote(self.url, self.addresses) + self.access.header
+        env = build_git_env(self.connector.program, repository=repository, config=config)
         if self.url.scheme != "ssh":
             return env
-        if not self.door.program.ssh:
+        if not self.connector.program.ssh:
             raise PrerequisiteMissing(
-                "ssh is not installed.", where="ssh", hint="Install OpenSSH, or use an https address."
+                "ssh is not installed.", where="ssh", hint="Install OpenSSH, or use an HTTPS URL."
             )
-        known = self.door.keys / "known_hosts"
-        command = ssh_command(self.door.program, self.url, self.addresses[0], key=self.access.key, known_hosts=known)
+        known_hosts = self.connector.keys / "known_hosts"
+        command = build_ssh_command(
+            self.connector.program, self.url, self.addresses[0], key=self.access.key, known_hosts=known_hosts
+        )
         return env | {"GIT_SSH_COMMAND": command, "GIT_SSH_VARIANT": "ssh"}
 
-    async def _follow(self) -> None:
-        """Go where the server sends us, if that is allowed. Credentials stay with the first origin."""
+    async def _follow_redirect(self) -> None:
+        """Follow an HTTP redirect if its target is allowed. Credentials are only sent to the first origin."""
         env = self._environment() | {"GIT_TRACE_CURL": "1", "GIT_TRACE_CURL_NO_DATA": "1"}
-        done = await run([self.door.program.git, "ls-remote", "-q", "--", self.url.text, "HEAD"], env=env)
-        found = _LOCATION.findall(done.err)
-        if not found or not _SERVICE.search(found[-1]):
-            hint = "Open the address in a browser to see where it leads, and use that one."
-            raise SourceError("The server redirects to something else.", where=self._place(), hint=hint)
-        target = _SERVICE.sub("", found[-1])
+        result = await run_process(
+            [self.connector.program.git, "ls-remote", "-q", "--", self.url.text, "HEAD"], env=env
+        )
+        found = _LOCATION.findall(result.stderr)
+        if not found or not _UPLOAD_PACK_SUFFIX.search(found[-1]):
+            hint = "Open the URL in a browser and use the URL that it redirects to."
+            raise SourceError(
+                "The server redirects to a URL that is not a Git repository.", where=self._location(), hint=hint
+            )
+        target = _UPLOAD_PACK_SUFFIX.sub("", found[-1])
         if target.startswith("/"):
             parts = urlsplit(self.url.text)
             target = f"{parts.scheme}://{parts.netloc}{target}"
-        moved = parse_url(target, allow_http=self.door.rules.http and self.url.scheme == "http")
-        if moved.scheme not in ("http", "https"):
-            raise InvalidUrl("The server redirects to an address of another kind.", where=self._place())
-        self.url, self.addresses = moved, await self.door.addresses(moved)
+        redirected = parse_repository_url(target, allow_http=self.connector.policy.http and self.url.scheme == "http")
+        if redirected.scheme not in ("http", "https"):
+            raise InvalidUrl("The server redirects to a URL that is not HTTP or HTTPS.", where=self._location())
+        self.url, self.addresses = redirected, await self.connector.resolve_host(redirected)
 
-    def _place(self) -> str:
+    def _location(self) -> str:
         return (
             f"{self.url.host or 'file'}:{self.url.path.lstrip('/')}" if self.url.scheme != "file" else self.url.path
         )
 
 
-def _authorization(url: RepositoryUrl, secret: str) -> Settings:
-    """A token, or `user:password`; only for this origin, wherever redirects and submodules lead."""
+def _authorization(url: RepositoryUrl, secret: str) -> GitConfig:
+    """Return Git configuration that sends a token or `user:password` to the URL's origin only.
+
+    Redirects and submodules on other origins never receive it.
+    """
     if url.scheme not in ("http", "https"):
         return ()
     if not secret.strip() or re.search(r"[\x00-\x1f]", secret.strip()):
-        hint = "Store a token for https addresses, a private key for ssh addresses."
-        raise InvalidInput("This credential is no token.", where=url.host, hint=hint)
+        hint = "Store a token for HTTPS URLs, or a private key for SSH URLs."
+        raise InvalidInput("The credential is not a valid token.", where=url.host, hint=hint)
     pair = secret.strip() if ":" in secret else f"x-access-token:{secret.strip()}"
     value = base64.b64encode(pair.encode()).decode()
     return ((f"http.{url.origin}/.extraHeader", f"Authorization: Basic {value}"),)
 
 
 @contextlib.contextmanager
-def _key_file(folder: Path, secret: str) -> Iterator[Path]:
-    handle, name = tempfile.mkstemp(prefix="key-", dir=folder)
+def _key_file(directory: Path, secret: str) -> Iterator[Path]:
+    handle, name = tempfile.mkstemp(prefix="key-", dir=directory)
     try:
         with os.fdopen(handle, "w") as file:
             file.write(secret.replace("\r\n", "\n").strip() + "\n")

@@ -1,4 +1,4 @@
-"""Where a repository's host may be: not on this machine, nor in its private networks."""
+"""Protection against server-side request forgery: repository hosts must have public IP addresses."""
 
 import asyncio
 import ipaddress
@@ -6,31 +6,36 @@ import socket
 
 from iarnet.errors import InvalidUrl, SourceError
 
-Address = ipaddress.IPv4Address | ipaddress.IPv6Address
+IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 _NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
 
 
-async def addresses_of(host: str, port: int, *, allow_private: bool, time_s: float = 15.0) -> tuple[str, ...]:
-    """The host's addresses, to be used instead of its name, so that a second answer of its DNS changes nothing.
+async def resolve_repository_host(
+    host: str, port: int, *, allow_private: bool, time_s: float = 15.0
+) -> tuple[str, ...]:
+    """Resolve a host to IP addresses. Callers connect to these instead of the name to prevent DNS rebinding.
 
-    Raises `InvalidUrl` when one of them is private, `SourceError` when there is none.
+    Raises:
+        InvalidUrl: An address is private and `allow_private` is false.
+        SourceError: The host cannot be resolved.
     """
     try:
         async with asyncio.timeout(time_s):
             found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError, TimeoutError) as error:
         raise SourceError(
-            f"The host {host} can't be found.", where=host, hint="Check the address, and this machine's DNS."
+            f"Cannot resolve host {host}.", where=host, hint="Check the URL and this machine's DNS configuration."
         ) from error
     addresses = tuple(dict.fromkeys(str(info[4][0]) for info in found))
     if not allow_private:
-        refuse_private(host, addresses)
+        reject_private_addresses(host, addresses)
     return addresses
 
 
-def refuse_private(host: str, addresses: tuple[str, ...]) -> None:
-    if all(is_public(ipaddress.ip_address(address.split("%")[0])) for address in addresses):
+def reject_private_addresses(host: str, addresses: tuple[str, ...]) -> None:
+    """Raise `InvalidUrl` unless all of the host's addresses are public."""
+    if all(is_public_address(ipaddress.ip_address(address.split("%")[0])) for address in addresses):
         return
     raise InvalidUrl(
         f"The host {host} is in a private network or on this machine.",
@@ -39,15 +44,15 @@ def refuse_private(host: str, addresses: tuple[str, ...]) -> None:
     )
 
 
-def is_public(address: Address) -> bool:
-    """Reachable in the Internet, also after what IPv6 wraps around an IPv4 address is taken off."""
-    inner = _wrapped(address)
+def is_public_address(address: IpAddress) -> bool:
+    """Return whether an address is globally routable, judging an IPv4 address embedded in IPv6 as IPv4."""
+    inner = _embedded_ipv4(address)
     if inner is not None:
-        return is_public(inner)
+        return is_public_address(inner)
     return address.is_global and not address.is_multicast
 
 
-def _wrapped(address: Address) -> Address | None:
+def _embedded_ipv4(address: IpAddress) -> IpAddress | None:
     if isinstance(address, ipaddress.IPv4Address):
         return None
     if address in _NAT64:

@@ -1,4 +1,4 @@
-"""Reading `.gitmodules`, and what its addresses mean. Pure."""
+"""Parsing of `.gitmodules` and resolution of submodule URLs. Does no I/O."""
 
 import posixpath
 import re
@@ -11,8 +11,8 @@ _SECTION = re.compile(r'^\s*\[\s*submodule\s+"(?P<name>(?:[^"\\]|\\.)*)"\s*\]\s*
 _KEY = re.compile(r"[A-Za-z][A-Za-z0-9-]*")
 
 
-def submodule_urls(text: str) -> dict[str, str]:
-    """Path -> address as written, without those that say `update = none`."""
+def parse_gitmodules(text: str) -> dict[str, str]:
+    """Map submodule paths to their URLs as written, skipping submodules with `update = none`."""
     found: dict[str, dict[str, str]] = {}
     current: dict[str, str] = {}
     for line in text.splitlines():
@@ -22,25 +22,28 @@ def submodule_urls(text: str) -> dict[str, str]:
         key, assigned, value = line.partition("=")
         if assigned and _KEY.fullmatch(key.strip()):
             current[key.strip().lower()] = value.strip().strip('"')
-    wanted = (s for s in found.values() if s.get("update") != "none" and "path" in s and "url" in s)
-    return {s["path"].strip("/"): s["url"] for s in wanted}
+    enabled = (s for s in found.values() if s.get("update") != "none" and "path" in s and "url" in s)
+    return {s["path"].strip("/"): s["url"] for s in enabled}
 
 
-def absolute_url(parent: RepositoryUrl, url: str) -> str:
-    """The submodule's address: relative ones from the parent's. An ssh address on the parent's own https host
-    becomes https, so that the parent's credential serves for both. Raises `InvalidUrl`."""
+def resolve_submodule_url(parent: RepositoryUrl, url: str) -> str:
+    """Resolve a submodule URL against the URL of its parent repository.
+
+    An SSH URL on the parent's HTTPS host is converted to HTTPS, so that the parent's credential works for both.
+    Raises `InvalidUrl`.
+    """
     if url.startswith(("./", "../")):
-        return _joined(parent, url)
+        return _join_relative(parent, url)
     same_host = re.match(rf"^(?:ssh://)?[^@/:]+@{re.escape(parent.host)}[:/](?!\d+/)(?P<path>.+)$", url)
     if parent.scheme == "https" and parent.port == 443 and same_host:
         return f"https://{parent.host}/{same_host['path'].lstrip('/')}"
     return url
 
 
-def _joined(parent: RepositoryUrl, url: str) -> str:
+def _join_relative(parent: RepositoryUrl, url: str) -> str:
     path = posixpath.normpath(posixpath.join(parent.path.rstrip("/"), url))
     if path.startswith("..") or path == "/":
-        raise InvalidUrl("The address of a submodule leads out of its server.", where=url)
+        raise InvalidUrl("The relative submodule URL points above the server's root.", where=url)
     if "://" not in parent.text:
         return f"{parent.text[: len(parent.text) - len(parent.path)]}{path}"
     parts = urlsplit(parent.text)

@@ -1,33 +1,33 @@
-"""Symbolic links inside a tree: which of them stay there."""
+"""Detection of symbolic links that escape a source tree."""
 
 from collections.abc import Mapping
 
-_HOPS = 40
+_MAX_HOPS = 40
 
 
-def stays_inside(links: Mapping[str, str], path: str) -> bool:
-    """Whether the link at `path` leads to a place within the tree, whether or not there is anything.
+def is_link_inside_tree(links: Mapping[str, str], path: str) -> bool:
+    """Return whether the symlink at `path` resolves inside the tree, whether or not its target exists.
 
-    `links` maps every link of the tree to its target. Follows links to links as a kernel does, because
-    the text of a target alone tells nothing: with `d/x -> ..`, `d/x/../..` is outside.
+    `links` maps every symlink in the tree to its target. Chains are followed as the kernel follows them, because the
+    target text alone is not enough: with `d/x -> ..`, `d/x/../..` is outside.
     """
-    place: list[str] = []
+    resolved: list[str] = []
     rest, hops = path.split("/"), 0
     while rest:
         part = rest.pop(0)
         if part in ("", "."):
             continue
         if part == "..":
-            if not place:
+            if not resolved:
                 return False
-            place.pop()
+            resolved.pop()
             continue
-        target = links.get("/".join((*place, part)))
+        target = links.get("/".join((*resolved, part)))
         if target is None:
-            place.append(part)
+            resolved.append(part)
             continue
         hops += 1
-        if target.startswith("/") or hops > _HOPS:
+        if target.startswith("/") or hops > _MAX_HOPS:
             return False
         rest[:0] = target.split("/")
     return True

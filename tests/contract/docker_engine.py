@@ -1,4 +1,4 @@
-"""The Docker engine that the tests use, and the removal of what they leave there."""
+"""The Docker engine that the tests use, and cleanup of what they leave on it."""
 
 import fcntl
 import os
@@ -7,7 +7,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -15,39 +15,40 @@ from typing import Any
 import docker
 import docker.errors
 
-from iarnet.providers.docker.spec import OWNER
-from tests.conftest import missing
+from iarnet.providers.docker.spec import OWNER_LABEL
+from tests.conftest import skip_missing
 
 IMAGE = "busybox:stable"
-# More at once make an engine slower.
-_AT_ONCE = 4
-# A node adds something of its own to its name.
+# More concurrent removals make the engine slower.
+_CONCURRENCY = 4
+# A node appends a random suffix to its owner name.
 _OWNERS = re.compile(r"\b(t(?:est-)?[0-9a-f]{8})(?:-[0-9a-f]{6})?$")
 _LOCKS = Path(tempfile.gettempdir()) / f"iarnet-tests-{os.getuid()}"
 
 
 @cache
 def engine_url() -> str:
-    """An engine where nothing is left of runs that were killed: its names would be in the way of this one's.
+    """Return the engine's URL, after removing the leftovers of killed runs, whose names could conflict.
 
-    Skips where no engine answers or the base image is missing, which CI must not do.
+    Skips if no engine responds or the base image is missing; in CI that is a failure.
     """
     url = os.environ.get("DOCKER_HOST") or "unix:///var/run/docker.sock"
     try:
         client: Any = docker.APIClient(base_url=url, version="auto")
         client.inspect_image(IMAGE)
-        _sweep_forgotten(client)
-        client.close()
+
     except docker.errors.DockerException as e:
-        missing(f"a Docker engine with {IMAGE} at {url} ({e}; set DOCKER_HOST)")
+        skip_missing(f"a Docker engine with {IMAGE} at {url} ({e}; set DOCKER_HOST)")
+    with closing(client):
+        _sweep_killed_runs(client)
     return url
 
 
 @contextmanager
-def swept(url: str, owner: str) -> Iterator[docker.APIClient]:
-    """A client of the tests' own; at the end nothing of the owner's is left."""
+def sweeping_client(url: str, owner: str) -> Iterator[docker.APIClient]:
+    """Yield a separate SDK client, and remove all of the owner's resources on exit."""
     client = docker.APIClient(base_url=url, version="auto")
-    with _locked(owner, fcntl.LOCK_SH):
+    with _file_lock(owner, fcntl.LOCK_SH):
         try:
             yield client
         finally:
@@ -56,45 +57,47 @@ def swept(url: str, owner: str) -> Iterator[docker.APIClient]:
 
 
 @contextmanager
-def only(app: str) -> Iterator[str]:
-    """An app that has the same name in each run, so that its builds find what the last one has compiled. No other run
-    has it meanwhile."""
-    with _locked(app, fcntl.LOCK_EX):
+def exclusive_app_name(app: str) -> Iterator[str]:
+    """Lock an application name that is the same in every run, so that its builds can reuse the build cache."""
+    with _file_lock(app, fcntl.LOCK_EX):
         yield app
 
 
-def _sweep_forgotten(client: docker.APIClient) -> None:
-    with _locked("sweep", fcntl.LOCK_EX):
-        found: list[dict[str, Any]] = [
-            *client.containers(all=True, filters={"label": OWNER}),
-            *client.networks(filters={"label": OWNER}),
-            *(client.volumes(filters={"label": OWNER})["Volumes"] or ()),
+def _sweep_killed_runs(client: docker.APIClient) -> None:
+    with _file_lock("sweep", fcntl.LOCK_EX):
+        resources: list[dict[str, Any]] = [
+            *client.containers(all=True, filters={"label": OWNER_LABEL}),
+            *client.networks(filters={"label": OWNER_LABEL}),
+            *(client.volumes(filters={"label": OWNER_LABEL})["Volumes"] or ()),
         ]
         tags = [tag for image in client.images(name="iarnet/*") for tag in image["RepoTags"] or ()]
-        names = [each["Labels"][OWNER] for each in found] + [tag.partition(":")[0] for tag in tags]
+        names = [each["Labels"][OWNER_LABEL] for each in resources] + [tag.partition(":")[0] for tag in tags]
         for owner in {match[1] for name in names if (match := _OWNERS.search(name))}:
             try:
-                with _locked(owner, fcntl.LOCK_EX | fcntl.LOCK_NB):
-                    sweep(client, owner)
+                with _file_lock(owner, fcntl.LOCK_EX | fcntl.LOCK_NB):
+                    sweep(client, owner, evict=True)
                     for tag in tags:
-                        if f"-{owner}" in tag:  # not the image itself: another test may be building upon it
+                        if f"-{owner}" in tag:  # only the tag: another test may be building on the image
                             client.remove_image(tag, force=True)
             except BlockingIOError:
-                continue  # a test that runs now
+                continue  # the owner's test is still running
 
 
-def said(client: docker.APIClient, container: str, *command: str) -> str:
-    """What a command in it prints. An engine may lose that when the command ends at once (docker/docker-py#2042), so
-    one of which nothing was heard is called again."""
+def exec_output(client: docker.APIClient, container: str, *command: str) -> str:
+    """Run a command in a container and return its output.
+
+    The engine may lose the output of a command that exits immediately (docker/docker-py#2042), so empty output is
+    retried.
+    """
     for _ in range(3):
-        printed: bytes = client.exec_start(client.exec_create(container, list(command))["Id"])
-        if printed:
-            return printed.decode()
+        output: bytes = client.exec_start(client.exec_create(container, list(command))["Id"])
+        if output:
+            return output.decode()
     return ""
 
 
 def prune_networks(client: docker.APIClient, app: str) -> None:
-    """An engine does one at a time, and refuses the second; a `doctor` does it, too."""
+    """Prune an application's unused networks, retrying while another prune (`iarnet doctor`) is running."""
     for _ in range(100):
         try:
             client.prune_networks({"label": f"iarnet.app={app}"})  # type: ignore[no-untyped-call]
@@ -103,38 +106,51 @@ def prune_networks(client: docker.APIClient, app: str) -> None:
             if error.status_code != 409:
                 raise
         time.sleep(0.1)
-    raise AssertionError("for 10 s the engine says that it prunes already")
+    raise AssertionError("another prune was still running after 10 s")
 
 
 @contextmanager
-def _locked(name: str, how: int) -> Iterator[None]:
-    """It ends with this process, however that ends."""
+def _file_lock(name: str, operation: int) -> Iterator[None]:
+    """Hold a file lock, which the kernel releases even if this process is killed."""
     _LOCKS.mkdir(exist_ok=True)
     with (_LOCKS / name).open("w") as file:
-        fcntl.flock(file, how)
+        fcntl.flock(file, operation)
         yield
 
 
-def sweep(client: docker.APIClient, owner: str) -> None:
-    """What belongs to it, or to a node of this name."""
+def sweep(client: docker.APIClient, owner: str, *, evict: bool = False) -> None:
+    """Remove the containers, networks and volumes of an owner, or of a node with this name.
 
-    def mine(found: list[dict[str, Any]] | None) -> list[dict[str, Any]]:
-        return [each for each in found or () if each["Labels"][OWNER].startswith(owner)]
+    With `evict`, also remove unlabeled containers that use them. Ownership tests create such containers, and a killed
+    run leaves them behind. Without it they cause an error, because the test should have removed them.
+    """
 
-    owned = {"label": OWNER}
-    containers = [each["Id"] for each in mine(client.containers(all=True, filters=owned))]
-    networks = [each["Id"] for each in mine(client.networks(filters=owned))]
-    with ThreadPoolExecutor(_AT_ONCE) as pool:
+    def mine(resources: list[dict[str, Any]] | None) -> list[dict[str, Any]]:
+        return [each for each in resources or () if each["Labels"][OWNER_LABEL].startswith(owner)]
+
+    filters = {"label": OWNER_LABEL}
+    containers = [each["Id"] for each in mine(client.containers(all=True, filters=filters))]
+    networks = [each["Id"] for each in mine(client.networks(filters=filters))]
+    volumes = [each["Name"] for each in mine(client.volumes(filters=filters)["Volumes"])]
+    if evict:
+        containers += _unlabeled_users(client, "network", networks) | _unlabeled_users(client, "volume", volumes)
+    with ThreadPoolExecutor(_CONCURRENCY) as pool:
         list(pool.map(lambda id: client.remove_container(id, force=True, v=True), containers))
         list(pool.map(lambda id: _remove_network(client, id), networks))
-    for volume in mine(client.volumes(filters=owned)["Volumes"]):
-        client.remove_volume(volume["Name"])
+    for volume in volumes:
+        client.remove_volume(volume)
+
+
+def _unlabeled_users(client: docker.APIClient, kind: str, ids: list[str]) -> set[str]:
+    """Return the IDs of the containers without an owner label that use one of these networks or volumes."""
+    users = (user for id in ids for user in client.containers(all=True, filters={kind: id}))
+    return {user["Id"] for user in users if OWNER_LABEL not in user["Labels"]}
 
 
 def _remove_network(client: docker.APIClient, id: str) -> None:
     try:
         client.remove_network(id)
     except docker.errors.APIError:
-        # Engine 20.10 sometimes counts endpoints that are gone; a network with real ones is a test's fault.
+        # Engine 20.10 sometimes counts endpoints that no longer exist. Real ones are a bug in the test.
         if client.inspect_network(id)["Containers"]:
             raise

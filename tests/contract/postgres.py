@@ -1,4 +1,4 @@
-"""A private PostgreSQL cluster for tests: real, on a free port, gone at the end."""
+"""A temporary PostgreSQL cluster for tests, on a free port."""
 
 import os
 import pwd
@@ -13,21 +13,21 @@ from pathlib import Path
 
 import pytest
 
-from tests.conftest import missing
+from tests.conftest import skip_missing
 
 BIN = Path(os.environ.get("IARNET_TEST_POSTGRES", "/usr/lib/postgresql/15/bin"))
-READY_WITHIN_S = 60
+READY_TIMEOUT_S = 60
 
 
 @contextmanager
-def cluster() -> Iterator[str]:
-    """The URL of its server, without a database name. Skips where PostgreSQL is missing, which CI must not do."""
+def temporary_cluster() -> Iterator[str]:
+    """Start a cluster and yield its URL without a database. Skips without PostgreSQL; in CI that is a failure."""
     if not (BIN / "initdb").exists():
-        missing(f"PostgreSQL in {BIN} (install postgresql-15 or set IARNET_TEST_POSTGRES)")
-    folder = Path(tempfile.mkdtemp(prefix="iarnet-postgres-"))
+        skip_missing(f"PostgreSQL in {BIN} (install postgresql-15 or set IARNET_TEST_POSTGRES)")
+    directory = Path(tempfile.mkdtemp(prefix="iarnet-postgres-"))
     try:
-        user = _owner_of(folder)
-        data = str(folder / "data")
+        user = _prepare_user(directory)
+        data = str(directory / "data")
         initdb = [
             str(BIN / "initdb"),
             "-D",
@@ -41,29 +41,29 @@ def cluster() -> Iterator[str]:
             "--no-sync",
             "--locale=C.UTF-8",
         ]
-        subprocess.run(initdb, user=user, cwd=folder, check=True, stdout=subprocess.DEVNULL)
+        subprocess.run(initdb, user=user, cwd=directory, check=True, stdout=subprocess.DEVNULL)
         port = _free_port()
-        settings = [f"port={port}", "listen_addresses=127.0.0.1", f"unix_socket_directories={folder}", "fsync=off"]
-        options = [word for setting in settings for word in ("-c", setting)]
-        with (folder / "log").open("w") as log:
-            server = subprocess.Popen([BIN / "postgres", "-D", data, *options], user=user, cwd=folder, stderr=log)
+        settings = [f"port={port}", "listen_addresses=127.0.0.1", f"unix_socket_directories={directory}", "fsync=off"]
+        options = [argument for setting in settings for argument in ("-c", setting)]
+        with (directory / "log").open("w") as log:
+            server = subprocess.Popen([BIN / "postgres", "-D", data, *options], user=user, cwd=directory, stderr=log)
         try:
-            _wait_until_ready(server, port, folder / "log")
+            _wait_until_ready(server, port, directory / "log")
             yield f"postgresql://iarnet@127.0.0.1:{port}"
         finally:
-            server.send_signal(2)  # SIGINT: disconnect everybody and stop
-            server.wait(READY_WITHIN_S)
+            server.send_signal(2)  # SIGINT: fast shutdown
+            server.wait(READY_TIMEOUT_S)
     finally:
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
 
 
-def execute(server: str, statement: str) -> None:
-    """One statement outside of a transaction, in the server's own database."""
+def execute_sql(server: str, statement: str) -> None:
+    """Run one statement outside a transaction in the `postgres` database."""
     _psql(server, statement)
 
 
-def empty(server: str) -> None:
-    """Its database `postgres`, whatever a test has left there. To create one anew takes ten times as long."""
+def reset_database(server: str) -> None:
+    """Reset the `postgres` database, which is ten times faster than creating a new one."""
     statements = (
         "SET client_min_messages = warning",
         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
@@ -75,16 +75,16 @@ def empty(server: str) -> None:
 
 
 def _psql(server: str, *statements: str) -> None:
-    commands = [word for statement in statements for word in ("-c", statement)]
+    commands = [argument for statement in statements for argument in ("-c", statement)]
     psql = [str(BIN / "psql"), "-qX", "-v", "ON_ERROR_STOP=1", f"{server}/postgres", *commands]
     subprocess.run(psql, check=True, stdout=subprocess.DEVNULL)
 
 
-def _owner_of(folder: Path) -> str | None:
-    """PostgreSQL refuses to run as root: then `postgres` gets the folder."""
+def _prepare_user(directory: Path) -> str | None:
+    """Return the user to run as. PostgreSQL refuses root, so then `postgres` is made the directory's owner."""
     if os.getuid() != 0:
         return None
-    shutil.chown(folder, "postgres")
+    shutil.chown(directory, "postgres")
     return pwd.getpwnam("postgres").pw_name
 
 
@@ -96,7 +96,7 @@ def _free_port() -> int:
 
 
 def _wait_until_ready(server: "subprocess.Popen[bytes]", port: int, log: Path) -> None:
-    deadline = time.monotonic() + READY_WITHIN_S
+    deadline = time.monotonic() + READY_TIMEOUT_S
     while subprocess.run([BIN / "pg_isready", "-q", "-h", "127.0.0.1", "-p", str(port)]).returncode:
         if server.poll() is not None or time.monotonic() > deadline:
             pytest.fail(f"PostgreSQL did not start:\n{log.read_text()}")

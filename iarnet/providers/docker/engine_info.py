@@ -1,4 +1,4 @@
-"""Whether an engine can be used, and what it is."""
+"""The health check of a Docker engine, and detection of its capabilities."""
 
 import asyncio
 import os
@@ -11,82 +11,91 @@ from typing import Any
 import docker
 import docker.errors
 
+from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.connection import MIN_API_VERSION
+from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import IarnetError
-from iarnet.models.provider import Capabilities, ProviderHealth
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.connection import OLDEST_API
-from iarnet.providers.docker.errors import unreachable
-from iarnet.providers.docker.gateway_container import Base
-from iarnet.providers.docker.images import has
-from iarnet.providers.docker.interfaces import interfaces
-from iarnet.providers.docker.network import gateway_of
+from iarnet.models.provider import ProviderCapabilities, ProviderHealth
+from iarnet.providers.docker.gateway_container import GatewayImage
+from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.network import ipam_gateway_address
 
-_WITHIN_S = 10.0
+_TIMEOUT_S = 10.0
 _BIND_SERVICE = 10
-"""The bit of CAP_NET_BIND_SERVICE, as in capability.h of Linux."""
+"""The bit of CAP_NET_BIND_SERVICE in Linux's capability.h."""
 
 _UNPRIVILEGED = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 
 
-async def check(
-    engine: Engine, *, gateway: bool, companion: Base | None = None
+async def check_engine(
+    engine: EngineClient, *, gateway: bool, gateway_image: GatewayImage | None = None
 ) -> tuple[ProviderHealth, dict[str, Any]]:
-    """The health, and the fields of `ProviderInfo` that the engine itself decides. Never raises.
+    """Return the engine's health and the `ProviderInfo` fields detected from it. Never raises.
 
-    `gateway`: one runs on this machine, which can serve the engine if it shares its networks. `companion`: what one
-    that runs there is made from.
+    Args:
+        engine: The engine to check.
+        gateway: Whether a gateway runs on this machine. It can serve the engine only if it can reach its networks.
+        gateway_image: Base image of a gateway container on the engine, if one is allowed.
     """
     try:
-        async with asyncio.timeout(_WITHIN_S):
-            latency_s, version, info = await engine.ask(_measure)
-            here = gateway and engine.connection.local and await engine.ask(lambda c: _is_beside(c, info))
-            fits = companion is not None and not companion.retired and companion.fits(info)
-            there = companion is not None and fits and await has(engine, companion.image)
+        async with asyncio.timeout(_TIMEOUT_S):
+            latency_s, version, info = await engine.query(_ping)
+            local_gateway = (
+                gateway and engine.connection.local and await engine.query(lambda c: _shares_host_network(c, info))
+            )
+            supported = (
+                gateway_image is not None and not gateway_image.retired and gateway_image.is_supported_by(info)
+            )
+            remote_gateway = gateway_image is not None and supported and await engine.has_image(gateway_image.image)
     except IarnetError as e:
-        return _down(e), {}
+        return _unreachable_health(e), {}
     except TimeoutError:
-        return _down(unreachable(f"it timed out after {_WITHIN_S:g} s", engine.connection.url)), {}
-    problem, hint = _complaint(version)
+        return _unreachable_health(unreachable_error(f"timed out after {_TIMEOUT_S:g} s", engine.connection.url)), {}
+    problem, hint = _version_problem(version)
     health = ProviderHealth(
         reachable=True, latency_s=latency_s, version=version["Version"], problem=problem, hint=hint
     )
-    return health, known(info, gateway=here or there, lowest_port=lowest_port() if here else 1)
+    return health, _detected_fields(
+        info, gateway=local_gateway or remote_gateway, lowest_port=lowest_bindable_port() if local_gateway else 1
+    )
 
 
-def known(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
+def _detected_fields(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
     machine = info["Architecture"]
-    able = Capabilities(gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, lowest_port=lowest_port)
-    return {"architecture": _ARCHITECTURES.get(machine, machine), "capabilities": able}
+    capabilities = ProviderCapabilities(
+        gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, lowest_port=lowest_port
+    )
+    return {"architecture": _ARCHITECTURES.get(machine, machine), "capabilities": capabilities}
 
 
-def lowest_port() -> int:
-    """From which port on a program may listen that this one starts. Reads `/proc` (proc(5), capabilities(7)).
+def lowest_bindable_port() -> int:
+    """Return the lowest port that a child of this process can bind. Reads `/proc` (proc(5), capabilities(7)).
 
-    To a program that root starts the bounding set is given, to another's the ambient one.
+    A child of root inherits the bounding capability set; a child of another user inherits the ambient set.
     """
-    given = "CapBnd" if os.geteuid() == 0 else "CapAmb"
-    found = re.search(rf"^{given}:\s*([0-9a-f]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
-    if found and int(found[1], 16) >> _BIND_SERVICE & 1:
+    capability_set = "CapBnd" if os.geteuid() == 0 else "CapAmb"
+    match = re.search(rf"^{capability_set}:\s*([0-9a-f]+)$", Path("/proc/self/status").read_text(), re.MULTILINE)
+    if match and int(match[1], 16) >> _BIND_SERVICE & 1:
         return 1
     return int(_UNPRIVILEGED.read_text())
 
 
-def _down(error: IarnetError) -> ProviderHealth:
+def _unreachable_health(error: IarnetError) -> ProviderHealth:
     return ProviderHealth(reachable=False, problem=error.message, hint=error.hint)
 
 
-def _measure(client: docker.APIClient) -> tuple[float, dict[str, Any], dict[str, Any]]:
-    begun = time.monotonic()
+def _ping(client: docker.APIClient) -> tuple[float, dict[str, Any], dict[str, Any]]:
+    started = time.monotonic()
     client.ping()
-    return time.monotonic() - begun, client.version(), client.info()
+    return time.monotonic() - started, client.version(), client.info()
 
 
-def _is_beside(client: docker.APIClient, info: dict[str, Any]) -> bool:
-    """Whether its bridges are interfaces of this machine.
+def _shares_host_network(client: docker.APIClient, info: dict[str, Any]) -> bool:
+    """Return whether the engine's bridges are network interfaces of this machine.
 
-    They are not when it runs in a virtual machine (Docker Desktop) or without root. That its default bridge has an
-    address here does not tell: so may another engine's on this machine.
+    They are not for a rootless engine or one in a virtual machine (Docker Desktop). Finding the default bridge's
+    address here is not enough, because another engine on this machine may use the same address.
     """
     if info.get("KernelVersion") != platform.release() or "name=rootless" in (info.get("SecurityOptions") or ()):
         return False
@@ -94,12 +103,15 @@ def _is_beside(client: docker.APIClient, info: dict[str, Any]) -> bool:
         pools = client.inspect_network("bridge")["IPAM"]["Config"] or ()
     except docker.errors.NotFound:
         return False
-    here = {str(interface.ip) for _, interface in interfaces()}
-    return any(gateway_of(pool) in here for pool in pools)
+    local_addresses = {str(interface.ip) for _, interface in list_ipv4_interfaces()}
+    return any(ipam_gateway_address(pool) in local_addresses for pool in pools)
 
 
-def _complaint(version: dict[str, Any]) -> tuple[str, str]:
-    offered = str(version["ApiVersion"])
-    if tuple(map(int, offered.split("."))) < tuple(map(int, OLDEST_API.split("."))):
-        return f"API {offered} is too old, {OLDEST_API} is needed", "install Docker Engine 20.10 or newer"
+def _version_problem(version: dict[str, Any]) -> tuple[str, str]:
+    api_version = str(version["ApiVersion"])
+    if tuple(map(int, api_version.split("."))) < tuple(map(int, MIN_API_VERSION.split("."))):
+        return (
+            f"Docker API {api_version} is too old; {MIN_API_VERSION} or later is required.",
+            "Install Docker Engine 20.10 or later.",
+        )
     return "", ""

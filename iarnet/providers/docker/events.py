@@ -1,19 +1,19 @@
-"""The engine's event stream as events of ours."""
+"""Translation of the engine's event stream to provider events."""
 
 from collections.abc import AsyncIterator
 from typing import Any, Literal
 
+from iarnet.docker_engine.client import EngineClient
 from iarnet.errors import ProviderUnavailable
 from iarnet.models.instance import Instance, InstanceState
 from iarnet.models.provider import ProviderEvent
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.inventory import is_instance
-from iarnet.providers.docker.names import Names
-from iarnet.providers.docker.spec import OWNER, gone, instance
+from iarnet.providers.docker.inventory import is_instance_container
+from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.spec import OWNER_LABEL, instance_from_labels, parse_instance
 
-Kind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
+_EventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
-_KINDS: dict[str, tuple[Kind, InstanceState]] = {
+_KINDS: dict[str, tuple[_EventKind, InstanceState]] = {
     "start": ("started", "running"),
     "die": ("died", "exited"),
     "destroy": ("removed", "removed"),
@@ -23,36 +23,39 @@ _KINDS: dict[str, tuple[Kind, InstanceState]] = {
 }
 
 
-async def events(engine: Engine, provider_id: str, owner: str) -> AsyncIterator[ProviderEvent]:
-    """Those of the owner's instances. Raises `ProviderUnavailable` when the stream ends."""
-    wanted = {
+async def stream_events(engine: EngineClient, provider_id: str, owner: str) -> AsyncIterator[ProviderEvent]:
+    """Stream the lifecycle events of the owner's instances. Raises `ProviderUnavailable` when the stream ends."""
+    filters = {
         "type": "container",
-        "label": f"{OWNER}={owner}",
+        "label": f"{OWNER_LABEL}={owner}",
         "event": ["start", "die", "destroy", "oom", "health_status"],
     }
-    async for raw in engine.stream(lambda c: c.events(filters=wanted, decode=True)):
-        known = _KINDS.get(raw.get("Action", ""))
+    async for raw in engine.stream(lambda c: c.events(filters=filters, decode=True)):
+        mapped = _KINDS.get(raw.get("Action", ""))
         attributes = raw["Actor"]["Attributes"]
-        if known is not None and is_instance(attributes, [attributes["name"]], Names(owner)):
-            kind, state = known
+        if mapped is not None and is_instance_container(attributes, [attributes["name"]], DockerNames(owner)):
+            kind, state = mapped
             yield ProviderEvent(
-                provider_id=provider_id, kind=kind, instance=await _subject(engine, provider_id, raw, state)
+                provider_id=provider_id, kind=kind, instance=await _event_instance(engine, provider_id, raw, state)
             )
     raise ProviderUnavailable(
-        "The engine ended its stream of events",
+        "The Docker engine closed its event stream.",
         where=engine.connection.url,
-        hint="the engine was stopped or restarted",
+        hint="The engine was probably stopped or restarted. Check that it is running.",
     )
 
 
-async def _subject(engine: Engine, provider_id: str, raw: dict[str, Any], state: InstanceState) -> Instance:
-    """As of the event: a container may have been started again or removed since.
+async def _event_instance(
+    engine: EngineClient, provider_id: str, raw: dict[str, Any], state: InstanceState
+) -> Instance:
+    """Return the instance as of the event; the container may have been restarted or removed since.
 
-    One that has just ended is not asked about: the engine answers when it has cleared up, a tenth of a second later.
+    A container that has just exited is not inspected, because the engine responds only after its cleanup, about 100
+    ms later.
     """
     actor = raw["Actor"]
-    then = gone(actor["Attributes"], provider_id, id=actor["ID"], state=state)
-    found = await engine.container(actor["ID"]) if state == "running" else None
-    if found is None:
-        return then
-    return instance(found, provider_id).model_copy(update={"state": state})
+    from_event = instance_from_labels(actor["Attributes"], provider_id, id=actor["ID"], state=state)
+    container = await engine.inspect_container(actor["ID"]) if state == "running" else None
+    if container is None:
+        return from_event
+    return parse_instance(container, provider_id).model_copy(update={"state": state})

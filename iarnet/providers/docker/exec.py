@@ -1,44 +1,51 @@
-"""Commands that run in a container beside its program."""
+"""Commands run in a container, as with `docker exec`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from iarnet.models.instance import Printed
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.exec_stream import OUTPUT, Channel, run
+from iarnet.docker_engine.client import EngineClient
+from iarnet.models.instance import OutputChunk
+from iarnet.providers.docker.exec_stream import STDOUT_STREAM_ID, ExecStream, open_exec_stream
 
-NO_SUCH_PROGRAM = (126, 127)
+COMMAND_NOT_FOUND_CODES = (126, 127)
+"""Exit codes of a command that can't be executed or doesn't exist."""
 
 
-async def execute(
-    engine: Engine, container: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-) -> "Command":
-    """Raises `NotFound`, `Conflict` when the container does not run, `ProviderUnavailable`."""
-    return Command(engine, await run(engine, container, command, reads=reads, terminal=terminal))
+async def open_exec_session(
+    engine: EngineClient, container: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+) -> "DockerExecSession":
+    """Start a command in a container. Raises `NotFound`, or `Conflict` if the container is not running."""
+    return DockerExecSession(engine, await open_exec_stream(engine, container, command, stdin=stdin, tty=tty))
 
 
 @dataclass(frozen=True)
-class Command:
-    """Implements `iarnet.providers.base.Execution`."""
+class DockerExecSession:
+    """An `ExecSession` backed by a Docker exec instance."""
 
-    engine: Engine
-    channel: Channel
+    engine: EngineClient
+    stream: ExecStream
 
-    async def read(self) -> Printed:
-        source, data = await self.channel.receive()
-        return Printed("stdout" if source == OUTPUT else "stderr", data)
+    async def read(self) -> OutputChunk:
+        """Return the next chunk of stdout or stderr. With a TTY, all output is stdout."""
+        stream_id, data = await self.stream.read_frame()
+        return OutputChunk("stdout" if stream_id == STDOUT_STREAM_ID else "stderr", data)
 
     async def write(self, data: bytes) -> None:
-        await self.channel.write(data)
+        """Write to the command's stdin."""
+        await self.stream.write(data)
 
-    async def end_input(self) -> None:
-        await self.channel.end_input()
+    async def close_stdin(self) -> None:
+        """Half-close the connection, so that the command reads end of file."""
+        await self.stream.close_stdin()
 
     async def resize(self, columns: int, rows: int) -> None:
-        await self.engine.ask(lambda c: c.exec_resize(self.channel.id, height=rows, width=columns))
+        """Resize the exec instance's TTY."""
+        await self.engine.query(lambda c: c.exec_resize(self.stream.id, height=rows, width=columns))
 
     async def exit_code(self) -> int:
-        return int((await self.engine.ask(lambda c: c.exec_inspect(self.channel.id)))["ExitCode"])
+        """Return the exit code that the engine recorded for the exec instance."""
+        return int((await self.engine.query(lambda c: c.exec_inspect(self.stream.id)))["ExitCode"])
 
     def close(self) -> None:
-        self.channel.close()
+        """Close the connection to the command."""
+        self.stream.close()

@@ -1,6 +1,6 @@
-"""A program in a container, with its input and output.
+"""The hijacked HTTP connection that carries the stdin, stdout and stderr of a Docker exec instance.
 
-Protocol: https://docs.docker.com/reference/api/engine/version/v1.41/#tag/Exec (as `attach`)
+Protocol: https://docs.docker.com/reference/api/engine/version/v1.41/#tag/Exec (same framing as `attach`)
 """
 
 import asyncio
@@ -10,23 +10,24 @@ import struct
 from collections.abc import Sequence
 from contextlib import suppress
 
+from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.connection import KEEPALIVE_OPTIONS, EngineConnection
+from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import ProviderError
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.connection import ALERT, Connection
-from iarnet.providers.docker.errors import unreachable
 
 _HEADER = struct.Struct(">B3xL")
-OUTPUT = 1
-_READ = 1 << 16
-_OPEN_S = 10.0
-_SENT_S = 0.01
-_KEPT = 500
+STDOUT_STREAM_ID = 1
+_READ_BYTES = 1 << 16
+_OPEN_TIMEOUT_S = 10.0
+_FLUSH_POLL_S = 0.01
+_STDERR_TAIL_CHARS = 500
 
 
-class Channel:
-    """It is open until either side ends it; the program sees the end of its input then.
+class ExecStream:
+    """A two-way stream to a command in a container. Closing it closes the command's stdin.
 
-    `wire`: the transport of `writer`, or with TLS the one beneath it.
+    `socket_transport` is the transport of `writer` or, with TLS, the one underneath. With `tty`, output is not
+    multiplexed.
     """
 
     def __init__(
@@ -34,118 +35,131 @@ class Channel:
         id: str,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        wire: asyncio.WriteTransport,
+        socket_transport: asyncio.WriteTransport,
         *,
-        plain: bool,
+        tty: bool,
     ) -> None:
         self.id = id
-        """By which the engine knows the program."""
+        """The engine's ID of the exec instance."""
         self._reader = reader
-        self._wire = wire
-        self._plain = plain
+        self._socket_transport = socket_transport
+        self._tty = tty
         self.writer = writer
-        self._source, self._left = 0, 0
-        self.complaint = ""
-        """The last that the program has said besides its output."""
+        self._stream_id, self._remaining = 0, 0
+        self.stderr_tail = ""
+        """The end of the stderr output that `read` has skipped."""
 
     async def read(self) -> bytes:
-        """Some of its output; nothing when that has ended, or the connection has."""
+        """Return the next chunk of stdout, or no bytes once the output or the connection has ended."""
         while True:
-            source, data = await self.receive()
-            if source == OUTPUT or not data:
+            stream_id, data = await self.read_frame()
+            if stream_id == STDOUT_STREAM_ID or not data:
                 return data
-            self.complaint = (self.complaint + data.decode(errors="replace"))[-_KEPT:]
+            self.stderr_tail = (self.stderr_tail + data.decode(errors="replace"))[-_STDERR_TAIL_CHARS:]
 
-    async def receive(self) -> tuple[int, bytes]:
-        """As `read`, but all that it says, with the number of the stream. A terminal has only the output."""
+    async def read_frame(self) -> tuple[int, bytes]:
+        """Return the next chunk of stdout or stderr with its stream ID. With a TTY, all output is stdout."""
         with suppress(asyncio.IncompleteReadError, OSError):
-            if self._plain:
-                return OUTPUT, await self._reader.read(_READ)
-            while not self._left:
-                self._source, self._left = _HEADER.unpack(await self._reader.readexactly(_HEADER.size))
-            data = await self._reader.read(min(self._left, _READ))
-            self._left -= len(data)
-            return self._source, data
-        return OUTPUT, b""
+            if self._tty:
+                return STDOUT_STREAM_ID, await self._reader.read(_READ_BYTES)
+            while not self._remaining:
+                self._stream_id, self._remaining = _HEADER.unpack(await self._reader.readexactly(_HEADER.size))
+            data = await self._reader.read(min(self._remaining, _READ_BYTES))
+            self._remaining -= len(data)
+            return self._stream_id, data
+        return STDOUT_STREAM_ID, b""
 
     async def write(self, data: bytes) -> None:
-        """Raises `OSError` when the connection has ended."""
+        """Write to the command's stdin. Raises `OSError` if the connection is closed."""
         self.writer.write(data)
         await self.writer.drain()
 
-    async def end_input(self) -> None:
-        """Its output goes on. Python's TLS would end both ways, so the connection beneath it is half closed, which
-        an engine takes for the same."""
-        if self.writer.transport is not self._wire:
-            if not await self._sent():
+    async def close_stdin(self) -> None:
+        """Close the command's stdin and keep reading its output.
+
+        Python's TLS can't half-close, so this half-closes the underlying socket, which the engine treats the same
+        way.
+        """
+        if self.writer.transport is not self._socket_transport:
+            if not await self._flush():
                 return
-            self._wire.get_protocol().pause_writing()  # TLS would take its leave there, fail, and drop what is unread
-        self._wire.write_eof()
+            # Otherwise TLS would send close_notify, fail and drop unread data.
+            self._socket_transport.get_protocol().pause_writing()
+        self._socket_transport.write_eof()
 
     def close(self) -> None:
+        """Close the connection in both directions."""
         self.writer.close()
 
-    async def _sent(self) -> bool:
-        """Once all that was written is; False when the connection ends before."""
-        while not self._wire.is_closing():
-            if not (self.writer.transport.get_write_buffer_size() or self._wire.get_write_buffer_size()):
+    async def _flush(self) -> bool:
+        """Wait until the write buffers are empty. Return False if the connection closes first."""
+        while not self._socket_transport.is_closing():
+            if not (self.writer.transport.get_write_buffer_size() or self._socket_transport.get_write_buffer_size()):
                 return True
-            await asyncio.sleep(_SENT_S)
+            await asyncio.sleep(_FLUSH_POLL_S)
         return False
 
 
-async def run(
-    engine: Engine, container: str, command: Sequence[str], *, reads: bool = True, terminal: bool = False
-) -> Channel:
-    """Raises `NotFound`, `Conflict` when the container does not run, `ProviderUnavailable`."""
-    made = await engine.ask(lambda c: c.exec_create(container, list(command), stdin=reads, tty=terminal))
-    version = await engine.ask(lambda c: str(c.api_version))
+async def open_exec_stream(
+    engine: EngineClient, container: str, command: Sequence[str], *, stdin: bool = True, tty: bool = False
+) -> ExecStream:
+    """Start a command in a container and attach to it.
+
+    Raises:
+        NotFound: The container doesn't exist.
+        Conflict: The container is not running.
+        ProviderUnavailable: The engine is unreachable.
+    """
+    created = await engine.query(lambda c: c.exec_create(container, list(command), stdin=stdin, tty=tty))
+    version = await engine.query(lambda c: str(c.api_version))
     try:
-        async with asyncio.timeout(_OPEN_S):
-            reader, writer = await _connected(engine.connection)
-            wire = writer.transport
+        async with asyncio.timeout(_OPEN_TIMEOUT_S):
+            reader, writer = await _connect(engine.connection)
+            socket_transport = writer.transport
             try:
-                await _secured(writer, engine.connection)
-                await _upgraded(reader, writer, f"/v{version}/exec/{made['Id']}/start", terminal=terminal)
+                await _start_tls(writer, engine.connection)
+                await _upgrade_connection(reader, writer, f"/v{version}/exec/{created['Id']}/start", tty=tty)
             except BaseException:
                 writer.close()
                 raise
     except (OSError, asyncio.IncompleteReadError, TimeoutError) as error:
-        raise unreachable(str(error) or "no answer", engine.connection.url) from error
-    return Channel(made["Id"], reader, writer, wire, plain=terminal)
+        raise unreachable_error(str(error) or "no response", engine.connection.url) from error
+    return ExecStream(created["Id"], reader, writer, socket_transport, tty=tty)
 
 
-async def _connected(connection: Connection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def _connect(connection: EngineConnection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     if path := await asyncio.to_thread(connection.socket_path):
         return await asyncio.open_unix_connection(path)
     reader, writer = await asyncio.open_connection(connection.host, connection.port)
-    for option in ALERT:
+    for option in KEEPALIVE_OPTIONS:
         writer.get_extra_info("socket").setsockopt(*option)
     return reader, writer
 
 
-async def _secured(writer: asyncio.StreamWriter, connection: Connection) -> None:
+async def _start_tls(writer: asyncio.StreamWriter, connection: EngineConnection) -> None:
     if connection.tls:
-        await writer.start_tls(await asyncio.to_thread(_context, connection), server_hostname=connection.host)
+        await writer.start_tls(await asyncio.to_thread(_tls_context, connection), server_hostname=connection.host)
 
 
-def _context(connection: Connection) -> ssl.SSLContext:
+def _tls_context(connection: EngineConnection) -> ssl.SSLContext:
     assert connection.tls
     context = ssl.create_default_context(cafile=str(connection.tls.ca))
     context.load_cert_chain(connection.tls.cert, connection.tls.key)
     return context
 
 
-async def _upgraded(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str, *, terminal: bool) -> None:
-    body = json.dumps({"Detach": False, "Tty": terminal}).encode()
+async def _upgrade_connection(
+    reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str, *, tty: bool
+) -> None:
+    body = json.dumps({"Detach": False, "Tty": tty}).encode()
     head = (
         f"POST {path} HTTP/1.1\r\nHost: docker\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
         f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
     )
     writer.write(head.encode() + body)
-    answer = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
-    if answer.split(maxsplit=2)[1] != "101":
+    response = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
+    if response.split(maxsplit=2)[1] != "101":
         raise ProviderError(
-            f"The engine does not start a program in a container: {answer.partition(chr(13))[0]}",
-            hint="`docker exec` on that host says more",
+            f"The Docker engine rejected the exec request: {response.partition(chr(13))[0]}",
+            hint="Run `docker exec` on the engine's host for details.",
         )

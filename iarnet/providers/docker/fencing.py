@@ -1,41 +1,43 @@
-"""Which change of an application may act: the newest that has been here."""
+"""Fencing by epoch: only the newest change of an application may modify its resources."""
 
+from iarnet.docker_engine.client import EngineClient
 from iarnet.errors import StaleEpoch
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.spec import APP, EPOCH, OWNER
+from iarnet.providers.docker.spec import APP_LABEL, EPOCH_LABEL, OWNER_LABEL
 
 
-class Epochs:
-    """In memory; what an earlier process knew is read from the labels of the containers that are there."""
+class EpochFence:
+    """Tracks the newest epoch of each application in memory. After a restart it is read from container labels."""
 
-    def __init__(self, engine: Engine, owner: str, provider_id: str) -> None:
+    def __init__(self, engine: EngineClient, owner: str, provider_id: str) -> None:
         self._engine = engine
         self._owner = owner
         self._provider_id = provider_id
         self._newest: dict[str, int] = {}
 
     async def admit(self, app: str, epoch: int) -> None:
-        """Raises `StaleEpoch`."""
+        """Record the epoch as the application's newest. Raises `StaleEpoch` if a newer one was seen."""
         newest = self._newest.get(app)
         if newest is None:
-            # Another call may have been admitted while we asked.
-            newest = max(await self._labelled(app), self._newest.get(app, 0))
+            # A concurrent call may have recorded an epoch while the labels were read.
+            newest = max(await self._newest_in_labels(app), self._newest.get(app, 0))
         if epoch < newest:
             raise StaleEpoch(
-                f"A newer change of {app} (epoch {newest}) has taken over from epoch {epoch}",
+                f"Epoch {epoch} of {app} was superseded by a newer change (epoch {newest}).",
                 where=self._provider_id,
-                hint="follow the newer change",
+                hint=f"Follow the newer change with `iarnet status {app}`.",
             )
         self._newest[app] = epoch
 
-    def forget(self, app: str, epoch: int) -> None:
-        """For an app that has nothing here any more, unless a newer change has been here: made again, it may start
-        with a low epoch."""
+    def reset(self, app: str, epoch: int) -> None:
+        """Drop the epoch of a removed application, unless a newer change has been seen.
+
+        A recreated application may start again with a low epoch.
+        """
         if self._newest.get(app) == epoch:
             del self._newest[app]
 
-    async def _labelled(self, app: str) -> int:
-        labels = [f"{OWNER}={self._owner}", f"{APP}={app}"]
-        listed = await self._engine.ask(lambda c: c.containers(all=True, filters={"label": labels}))
-        given = [each["Labels"].get(EPOCH, "") for each in listed]
-        return max((int(epoch) for epoch in given if epoch.isdecimal()), default=0)
+    async def _newest_in_labels(self, app: str) -> int:
+        labels = [f"{OWNER_LABEL}={self._owner}", f"{APP_LABEL}={app}"]
+        listed = await self._engine.query(lambda c: c.containers(all=True, filters={"label": labels}))
+        epochs = [each["Labels"].get(EPOCH_LABEL, "") for each in listed]
+        return max((int(epoch) for epoch in epochs if epoch.isdecimal()), default=0)

@@ -1,55 +1,61 @@
-"""Files that are put into a container before it starts."""
+"""Configuration and secret files that are copied into a container before it starts."""
 
 import io
 import posixpath
 import tarfile
 
+from iarnet.docker_engine.client import EngineClient
 from iarnet.errors import ProviderRefused
 from iarnet.models.component import EnvVar
-from iarnet.models.container import File
+from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.spec import covered_folders
+from iarnet.providers.docker.spec import volume_backed_directories
 
 
-class Files:
-    """Their content goes from here to the engine, into no image and no setting of the container."""
+class FileCopier:
+    """Copies files into a container, keeping their content out of images and container configuration."""
 
-    def __init__(self, engine: Engine, secrets: SecretReader) -> None:
+    def __init__(self, engine: EngineClient, secrets: SecretReader) -> None:
         self._engine = engine
         self._secrets = secrets
 
-    async def put(self, id: str, spec: InstanceSpec) -> None:
-        """Again and again without harm. Raises `NotFound` for a secret that is gone, `ProviderRefused` for a place
-        that can't be written."""
-        covered = covered_folders(spec)
-        by_place: dict[str, list[tuple[File, bytes]]] = {}
+    async def copy_into(self, id: str, spec: InstanceSpec) -> None:
+        """Copy the spec's files into the container. Idempotent.
+
+        Raises:
+            NotFound: A referenced secret doesn't exist.
+            ProviderRefused: A file is in the root directory of a read-only file system.
+        """
+        volume_backed = volume_backed_directories(spec)
+        by_destination: dict[str, list[tuple[ContainerFile, bytes]]] = {}
         for file in spec.files:
-            folder = posixpath.dirname(file.path)
-            if spec.container.read_only and folder not in covered:
+            directory = posixpath.dirname(file.path)
+            if spec.container.read_only and directory not in volume_backed:
                 raise ProviderRefused(
-                    f"{file.path} can't be put at the top of a file system that is read-only",
+                    f"{file.path} can't be created in the root directory of a read-only file system.",
                     where=spec.name,
                     component=spec.component,
-                    hint="give it a place in a folder",
+                    hint="Move the file to a subdirectory.",
                 )
-            by_place.setdefault(folder if folder in covered else "/", []).append((file, await self._content(file)))
-        for place, files in by_place.items():
-            archive = _archive(place, files)
-            await self._engine.call(lambda c, place=place, archive=archive: c.put_archive(id, place, archive))  # type: ignore[misc]
+            by_destination.setdefault(directory if directory in volume_backed else "/", []).append(
+                (file, await self._content(file))
+            )
+        for destination, files in by_destination.items():
+            archive = _create_archive(destination, files)
+            await self._engine.call(lambda c, path=destination, data=archive: c.put_archive(id, path, data))  # type: ignore[misc]
 
-    async def _content(self, file: File) -> bytes:
-        given = EnvVar(name="FILE", value=file.value, secret=file.secret)
-        return (await self._secrets.resolve(given) or "").encode()
+    async def _content(self, file: ContainerFile) -> bytes:
+        variable = EnvVar(name="FILE", value=file.value, secret=file.secret)
+        return (await self._secrets.resolve(variable) or "").encode()
 
 
-def _archive(place: str, files: list[tuple[File, bytes]]) -> bytes:
-    """A tar of the files, relative to `place`. Folders that are missing are made by the engine."""
+def _create_archive(destination: str, files: list[tuple[ContainerFile, bytes]]) -> bytes:
+    """Return a tar archive of the files, relative to `destination`. The engine creates missing directories."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w") as archive:
         for file, content in files:
-            entry = tarfile.TarInfo(posixpath.relpath(file.path, place))
+            entry = tarfile.TarInfo(posixpath.relpath(file.path, destination))
             entry.size, entry.mode, entry.uid, entry.gid = len(content), file.mode, file.uid, file.gid
             archive.addfile(entry, io.BytesIO(content))
     return stream.getvalue()

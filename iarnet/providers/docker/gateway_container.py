@@ -1,4 +1,4 @@
-"""A container of ours beside an engine's instances, in the network of the engine's own host. It outlives us."""
+"""The container that runs the gateway on a remote engine. It uses the host network and outlives the node."""
 
 import asyncio
 import hashlib
@@ -13,142 +13,159 @@ from io import BytesIO
 from pathlib import Path
 from typing import IO, Any
 
+from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.raw_requests import send_request
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
-from iarnet.providers.docker.client import Engine, or_none
-from iarnet.providers.docker.exec_stream import Channel, run
-from iarnet.providers.docker.images import Images, has
-from iarnet.providers.docker.raw_requests import request
-from iarnet.providers.docker.spec import OWNER
+from iarnet.providers.docker.exec_stream import ExecStream, open_exec_stream
+from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker.spec import OWNER_LABEL
 
-DIRECTORY = "/run/iarnet"
+RUNTIME_DIRECTORY = "/run/iarnet"
 
-MADE_OF = "iarnet.gateway"
-"""The label by which one is known: its image and command, as a hash."""
+GATEWAY_LABEL = "iarnet.gateway"
+"""The label that identifies a gateway container. Its value is a hash of the image and command."""
 
-_BUILT = "iarnet-gateway"
-_PROGRAM = "envoy"
-_RELAY = Path(__file__).with_name("relay.pl").read_text()
-_LOGS = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
-_LAST_LINES = 10
-_STOP_S = 5
+_IMAGE_REPOSITORY = "iarnet-gateway"
+_BINARY_NAME = "envoy"
+_RELAY_SCRIPT = Path(__file__).with_name("relay.pl").read_text()
+_LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
+_LOG_TAIL_LINES = 10
+_STOP_TIMEOUT_S = 5
 
 
 @dataclass(frozen=True)
-class Base:
-    """The image that a companion is made from, which may lack its program: then that of this machine is added.
+class GatewayImage:
+    """The base image of a gateway container.
 
-    `retired`: there is to be none any more, and one that runs is for what it leads to already.
+    Attributes:
+        image: Image reference.
+        has_envoy: Whether the image contains Envoy. If not, this machine's binary is added to it.
+        retired: Whether new gateway containers are disabled. A running one keeps serving its existing routes.
     """
 
     image: str
-    whole: bool = False
+    has_envoy: bool = False
     retired: bool = False
 
-    def fits(self, info: dict[str, Any]) -> bool:
-        """Whether the engine (`docker info`) can run it with the network of the host that others reach, which is not
-        there in a virtual machine or without root."""
+    def is_supported_by(self, info: dict[str, Any]) -> bool:
+        """Return whether the engine, described by `docker info`, can run this image on the real host network.
+
+        A rootless engine or one in a virtual machine can't: other machines don't reach its host network.
+        """
         rootless = "name=rootless" in (info.get("SecurityOptions") or ())
         is_server = info.get("OSType") == "linux" and info.get("OperatingSystem") != "Docker Desktop"
-        return is_server and not rootless and (self.whole or info["Architecture"] == platform.machine())
+        return is_server and not rootless and (self.has_envoy or info["Architecture"] == platform.machine())
 
 
-class Companion:
-    """Named `name`. In it, `DIRECTORY` is empty when it starts."""
+class GatewayContainer:
+    """Manages the gateway container on one engine. Its `RUNTIME_DIRECTORY` is empty at every start."""
 
-    def __init__(self, engine: Engine, images: Images, base: Base, *, owner: str, name: str) -> None:
+    def __init__(
+        self, engine: EngineClient, images: ImageFetcher, base: GatewayImage, *, owner: str, name: str
+    ) -> None:
         self._engine = engine
         self._images = images
         self._base = base
         self._owner = owner
         self._name = name
 
-    async def image(self, program: Path) -> str:
-        """The one with this program as `envoy`, unless it has its own; built there when it is missing.
+    async def ensure_image(self, binary: Path) -> str:
+        """Return the gateway image, building it on the engine from the base image and `binary` if necessary.
 
-        Raises `ImageUnavailable` when the base can't be had, `ProviderError`.
+        Raises:
+            ImageUnavailable: The base image can't be pulled.
+            ProviderError: The build failed.
         """
         base = self._base.image
-        if self._base.whole:
+        if self._base.has_envoy:
             await self._images.ensure(base, None)
             return base
-        name = f"{_BUILT}:{await asyncio.to_thread(_digest, base, program)}"
-        if not await has(self._engine, name):
+        name = f"{_IMAGE_REPOSITORY}:{await asyncio.to_thread(_digest, base, binary)}"
+        if not await self._engine.has_image(name):
             await self._images.ensure(base, None)
-            await self._build(name, program)
+            await self._build(name, binary)
         return name
 
     @property
     def retired(self) -> bool:
+        """Whether new gateway containers are disabled."""
         return self._base.retired
 
-    async def runs(self) -> bool:
-        """Raises as `ensure`."""
-        found = await self._found()
-        return found is not None and bool(found["State"]["Running"])
+    async def is_running(self) -> bool:
+        """Return whether the container is running. Raises `SpecMismatch` if it is unmanaged."""
+        container = await self._inspect()
+        return container is not None and bool(container["State"]["Running"])
 
     async def ensure(self, image: str, command: Sequence[str], *, replace: bool) -> bool:
-        """Have it run; with `replace`, as one of this image and command. Whether it is of these.
+        """Start the container, creating it if necessary, and return whether it has this image and command.
 
-        Raises `SpecMismatch` when a container of this name is not ours.
+        With `replace`, a container with another image or command is recreated.
+
+        Raises:
+            SpecMismatch: An unmanaged container has the same name.
         """
-        wanted = hashlib.sha256(json.dumps([image, *command]).encode()).hexdigest()[:16]
-        found = await self._found()
-        same = found is not None and found["Config"]["Labels"].get(MADE_OF) == wanted
-        if found and not same and replace:
+        config_hash = hashlib.sha256(json.dumps([image, *command]).encode()).hexdigest()[:16]
+        container = await self._inspect()
+        up_to_date = container is not None and container["Config"]["Labels"].get(GATEWAY_LABEL) == config_hash
+        if container and not up_to_date and replace:
             await self.remove()
-            found = None
-        if found is None:
-            await self._make(image, command, wanted)
-        elif not found["State"]["Running"]:
+            container = None
+        if container is None:
+            await self._create(image, command, config_hash)
+        elif not container["State"]["Running"]:
             await self._engine.call(lambda c: c.start(self._name))
-        return found is None or same
+        return container is None or up_to_date
 
-    async def connect(self, where: str) -> Channel:
-        """From in there, to the path of a unix socket or to `host:port`.
+    async def connect(self, where: str) -> ExecStream:
+        """Connect to a Unix socket path or to `host:port` from inside the container.
 
-        Raises `OSError` when nobody listens, `NotFound` and `Conflict` when it does not run, `ProviderUnavailable`.
+        Raises:
+            OSError: The connection was refused.
+            NotFound: The container doesn't exist.
+            Conflict: The container is not running.
         """
-        channel = await self._relayed("connect", where)
-        if not await channel.read():
-            channel.close()
-            raise ConnectionError(channel.complaint.strip() or "refused")
-        return channel
+        stream = await self._start_relay("connect", where)
+        if not await stream.read():
+            stream.close()
+            raise ConnectionError(stream.stderr_tail.strip() or "refused")
+        return stream
 
-    async def listen(self, path: str) -> Channel:
-        """For the first that connects to a unix socket in there, instead of whoever did so before us."""
-        return await self._relayed("listen", path)
+    async def listen(self, path: str) -> ExecStream:
+        """Listen on a Unix socket in the container for one connection, replacing any earlier listener."""
+        return await self._start_relay("listen", path)
 
     async def last_lines(self) -> tuple[str, ...]:
-        said = await or_none(self._engine.ask(lambda c: c.logs(self._name, tail=_LAST_LINES)))
-        return tuple((said or b"").decode(errors="replace").splitlines())
+        """Return the last lines of the container's log; none if it doesn't exist."""
+        output = await or_none(self._engine.query(lambda c: c.logs(self._name, tail=_LOG_TAIL_LINES)))
+        return tuple((output or b"").decode(errors="replace").splitlines())
 
     async def remove(self) -> None:
-        """Nothing there is fine. Raises as `ensure`."""
-        if await self._found() is None:
+        """Stop and remove the container if it exists. Raises `SpecMismatch` if it is unmanaged."""
+        if await self._inspect() is None:
             return
-        await or_none(self._engine.call(lambda c: c.stop(self._name, timeout=_STOP_S)))
+        await or_none(self._engine.call(lambda c: c.stop(self._name, timeout=_STOP_TIMEOUT_S)))
         await or_none(self._engine.call(lambda c: c.remove_container(self._name, v=True, force=True)))
 
-    async def _found(self) -> dict[str, Any] | None:
-        found = await self._engine.container(self._name)
-        if found and (found["Config"]["Labels"] or {}).get(OWNER) != self._owner:
+    async def _inspect(self) -> dict[str, Any] | None:
+        container = await self._engine.inspect_container(self._name)
+        if container and (container["Config"]["Labels"] or {}).get(OWNER_LABEL) != self._owner:
             raise SpecMismatch(
-                f"A container {self._name} exists that this node did not make",
+                f"Container {self._name} already exists and is not managed by this node.",
                 where=self._engine.connection.url,
-                hint=f"remove or rename it (`docker rm {self._name}`)",
+                hint=f"Rename it, or remove it with `docker rm {self._name}`.",
             )
-        return found
+        return container
 
-    async def _relayed(self, how: str, where: str) -> Channel:
-        return await run(self._engine, self._name, ["perl", "-e", _RELAY, how, where])
+    async def _start_relay(self, mode: str, address: str) -> ExecStream:
+        return await open_exec_stream(self._engine, self._name, ["perl", "-e", _RELAY_SCRIPT, mode, address])
 
-    async def _make(self, image: str, command: Sequence[str], made_of: str) -> None:
+    async def _create(self, image: str, command: Sequence[str], config_hash: str) -> None:
         body: dict[str, Any] = {
             "Image": image,
             "Entrypoint": list(command),
             "Cmd": [],
             "User": "0",
-            "Labels": {OWNER: self._owner, MADE_OF: made_of},
+            "Labels": {OWNER_LABEL: self._owner, GATEWAY_LABEL: config_hash},
             "HostConfig": {
                 "NetworkMode": "host",
                 "UsernsMode": "host",
@@ -157,48 +174,50 @@ class Companion:
                 "CapDrop": ["ALL"],
                 "CapAdd": ["NET_BIND_SERVICE"],
                 "SecurityOpt": ["no-new-privileges"],
-                "Tmpfs": {DIRECTORY: "mode=0700"},
-                "LogConfig": _LOGS,
+                "Tmpfs": {RUNTIME_DIRECTORY: "mode=0700"},
+                "LogConfig": _LOG_CONFIG,
             },
         }
-        with suppress(Conflict):  # a call that was cancelled has made it
+        with suppress(Conflict):  # an earlier, cancelled call created it
             await self._engine.call(
                 lambda c: c.create_container_from_config(body, name=self._name)  # type: ignore[no-untyped-call]
             )
         await self._engine.call(lambda c: c.start(self._name))
 
-    async def _build(self, name: str, program: Path) -> None:
+    async def _build(self, name: str, binary: Path) -> None:
         with tempfile.TemporaryFile() as context:
-            await asyncio.to_thread(_write, context, self._base.image, program)
+            await asyncio.to_thread(_write_build_context, context, self._base.image, binary)
             context.seek(0)
-            how = {
+            options = {
                 "params": {"t": name, "rm": 1, "forcerm": 1, "networkmode": "none"},
                 "headers": {"Content-Type": "application/x-tar", "Content-Encoding": "gzip"},
             }
-            said = await self._engine.call(lambda c: request(c, "POST", "/build", data=context, **how).text)
-        if not await has(self._engine, name):
-            why = json.loads(said.splitlines()[-1]).get("error", said) if said else "no answer"
-            raise ProviderError(f"The image of the gateway can't be built: {why}", where=self._engine.connection.url)
+            output = await self._engine.call(
+                lambda c: send_request(c, "POST", "/build", data=context, **options).text
+            )
+        if not await self._engine.has_image(name):
+            reason = json.loads(output.splitlines()[-1]).get("error", output) if output else "no response"
+            raise ProviderError(f"Building the gateway image failed: {reason}", where=self._engine.connection.url)
 
 
-def _digest(base: str, program: Path) -> str:
-    with program.open("rb") as file:
+def _digest(base: str, binary: Path) -> str:
+    with binary.open("rb") as file:
         content = hashlib.file_digest(file, "sha256").hexdigest()
     return hashlib.sha256(f"{base} {content}".encode()).hexdigest()[:16]
 
 
-def _write(context: IO[bytes], base: str, program: Path) -> None:
-    """Compressed quickly: 107 MB become 41 in a second and a half of a core."""
-    recipe = f"FROM {base}\nCOPY {_PROGRAM} /usr/local/bin/\n".encode()
+def _write_build_context(context: IO[bytes], base: str, binary: Path) -> None:
+    """Write the build context with fast compression: 107 MB shrink to 41 MB in 1.5 s of CPU time."""
+    dockerfile = f"FROM {base}\nCOPY {_BINARY_NAME} /usr/local/bin/\n".encode()
     with tarfile.open(fileobj=context, mode="w:gz", compresslevel=1, format=tarfile.GNU_FORMAT) as archive:
         entry = tarfile.TarInfo("Dockerfile")
-        entry.size = len(recipe)
-        archive.addfile(entry, BytesIO(recipe))
-        archive.add(program, _PROGRAM, filter=_plain)
+        entry.size = len(dockerfile)
+        archive.addfile(entry, BytesIO(dockerfile))
+        archive.add(binary, _BINARY_NAME, filter=_normalize_entry)
 
 
-def _plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-    """The same wherever it was installed, so that the engine's cache knows it."""
+def _normalize_entry(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+    """Reset ownership, time and mode, so that the build cache hits regardless of where the binary was installed."""
     entry.uid = entry.gid = 0
     entry.uname = entry.gname = ""
     entry.mtime, entry.mode = 0, 0o755

@@ -1,4 +1,4 @@
-"""An image as `docker save` writes it, taken apart: what it is, and each of its layers.
+"""Splitting of a `docker save` archive into one archive per layer.
 
 Format: https://github.com/moby/docker-image-spec/blob/main/v1.2.md#combined-image-json--filesystem-changeset-format
 """
@@ -13,57 +13,59 @@ from typing import IO, Any
 
 from iarnet.errors import ImageUnavailable
 
-CARRIED = "iarnet.carried"
-"""The label of images that exist only while another one is on its way."""
+TRANSFER_LABEL = "iarnet.carried"
+"""The label of intermediate images that exist only during a transfer."""
 
 _CHUNK = 1 << 20
 _BLOCK = tarfile.BLOCKSIZE
 
 
 @dataclass(frozen=True)
-class _Part:
+class _Extent:
     offset: int
     size: int
 
 
-class SavedImage:
-    """`archive` must stay open; whoever closes it ends what is being read from it."""
+class ImageArchive:
+    """A `docker save` archive of one image. The file must stay open; closing it aborts any read in progress."""
 
     def __init__(self, archive: IO[bytes]) -> None:
-        """Blocks. Raises `ImageUnavailable` for what is no archive of one image."""
+        """Read the manifest. Blocks. Raises `ImageUnavailable` unless the archive holds exactly one image."""
         self._archive = archive
         archive.seek(0)
         try:
             with tarfile.open(fileobj=archive, mode="r:") as members:
-                (manifest,) = json.loads(_content(members, "manifest.json"))
-                self._config = _content(members, manifest["Config"])
-                self._layers = [_part(members, name) for name in manifest["Layers"]]
+                (manifest,) = json.loads(_read_member(members, "manifest.json"))
+                self._config = _read_member(members, manifest["Config"])
+                self._layers = [_locate_layer(members, name) for name in manifest["Layers"]]
             self._tags = manifest["RepoTags"]
-            self._known: dict[str, Any] = json.loads(self._config)
-            self._digests: list[str] = self._known["rootfs"]["diff_ids"]
+            self._parsed_config: dict[str, Any] = json.loads(self._config)
+            self._digests: list[str] = self._parsed_config["rootfs"]["diff_ids"]
         except (tarfile.TarError, KeyError, ValueError, TypeError) as error:
             raise ImageUnavailable(
-                f"What was exported is no archive of an image: {error}", hint="build it again"
+                f"The exported image archive is invalid: {error}", hint="Rebuild the image."
             ) from error
 
     @property
-    def depth(self) -> int:
-        """How many layers it has."""
+    def layer_count(self) -> int:
+        """The number of layers."""
         return len(self._layers)
 
-    def step_id(self, depth: int) -> str:
-        """The name that an engine gives to what `step` makes."""
-        return f"sha256:{hashlib.sha256(self._config_of(depth)).hexdigest()}"
+    def partial_image_id(self, depth: int) -> str:
+        """Return the image ID that an engine assigns to the partial image with `depth` layers."""
+        return f"sha256:{hashlib.sha256(self._partial_config(depth)).hexdigest()}"
 
-    def whole(self) -> Iterator[bytes]:
-        return _read(self._archive, _Part(0, self._archive.seek(0, 2)))
+    def read_all(self) -> Iterator[bytes]:
+        """Stream the original archive."""
+        return _read_extent(self._archive, _Extent(0, self._archive.seek(0, 2)))
 
-    def step(self, depth: int, *, layer: bool) -> Iterator[bytes]:
-        """An archive of the first `depth` layers that holds only the last of these, or none.
+    def read_partial(self, depth: int, *, include_layer: bool) -> Iterator[bytes]:
+        """Stream the archive of an image that consists of the first `depth` layers.
 
-        With all layers it is the image. With fewer it is one without a name, the same each time.
+        The archive contains the data of only the last of these layers, or of none without `include_layer`. With all
+        layers it describes the original image; with fewer, an untagged image with a deterministic ID.
         """
-        config, last = self._config_of(depth), depth == self.depth
+        config, last = self._partial_config(depth), depth == self.layer_count
         manifest = [
             {
                 "Config": "config.json",
@@ -71,39 +73,41 @@ class SavedImage:
                 "Layers": [f"{number}.tar" for number in range(depth)],
             }
         ]
-        yield from _member("manifest.json", json.dumps(manifest).encode())
-        yield from _member("config.json", config)
-        if layer:
-            part = self._layers[depth - 1]
-            yield _header(f"{depth - 1}.tar", part.size)
-            yield from _read(self._archive, part)
-            yield _padding(part.size)
+        yield from _tar_member("manifest.json", json.dumps(manifest).encode())
+        yield from _tar_member("config.json", config)
+        if include_layer:
+            extent = self._layers[depth - 1]
+            yield _header(f"{depth - 1}.tar", extent.size)
+            yield from _read_extent(self._archive, extent)
+            yield _padding(extent.size)
         yield bytes(2 * _BLOCK)
 
-    def _config_of(self, depth: int) -> bytes:
-        if depth == self.depth:
+    def _partial_config(self, depth: int) -> bytes:
+        if depth == self.layer_count:
             return self._config
-        made_for = {key: self._known[key] for key in ("architecture", "os", "variant") if key in self._known}
+        platform = {
+            key: self._parsed_config[key] for key in ("architecture", "os", "variant") if key in self._parsed_config
+        }
         layers = {"type": "layers", "diff_ids": self._digests[:depth]}
-        return json.dumps(made_for | {"config": {"Labels": {CARRIED: "true"}}, "rootfs": layers}).encode()
+        return json.dumps(platform | {"config": {"Labels": {TRANSFER_LABEL: "true"}}, "rootfs": layers}).encode()
 
 
-def _content(members: tarfile.TarFile, name: str) -> bytes:
-    found = members.extractfile(name)
-    if found is None:
+def _read_member(members: tarfile.TarFile, name: str) -> bytes:
+    member = members.extractfile(name)
+    if member is None:
         raise KeyError(name)
-    return found.read()
+    return member.read()
 
 
-def _part(members: tarfile.TarFile, name: str) -> _Part:
-    """A layer that is there twice is a link to its twin."""
-    found = members.getmember(name)
-    if found.issym():
-        found = members.getmember(posixpath.normpath(posixpath.join(posixpath.dirname(name), found.linkname)))
-    return _Part(found.offset_data, found.size)
+def _locate_layer(members: tarfile.TarFile, name: str) -> _Extent:
+    """Locate a layer in the archive. A duplicate layer is a symbolic link to the first copy."""
+    member = members.getmember(name)
+    if member.issym():
+        member = members.getmember(posixpath.normpath(posixpath.join(posixpath.dirname(name), member.linkname)))
+    return _Extent(member.offset_data, member.size)
 
 
-def _member(name: str, content: bytes) -> Sequence[bytes]:
+def _tar_member(name: str, content: bytes) -> Sequence[bytes]:
     return _header(name, len(content)), content, _padding(len(content))
 
 
@@ -117,12 +121,12 @@ def _padding(size: int) -> bytes:
     return bytes(-size % _BLOCK)
 
 
-def _read(archive: IO[bytes], part: _Part) -> Iterator[bytes]:
-    archive.seek(part.offset)
-    left = part.size
-    while left:
-        chunk = archive.read(min(left, _CHUNK))
+def _read_extent(archive: IO[bytes], extent: _Extent) -> Iterator[bytes]:
+    archive.seek(extent.offset)
+    remaining = extent.size
+    while remaining:
+        chunk = archive.read(min(remaining, _CHUNK))
         if not chunk:
-            raise EOFError("the archive has become shorter")
-        left -= len(chunk)
+            raise EOFError("the archive is truncated")
+        remaining -= len(chunk)
         yield chunk

@@ -1,9 +1,9 @@
-"""Bringing an image to an engine that lacks it, so that what has arrived is not sent again.
+"""Resumable transfer of an image to an engine, one layer at a time.
 
-An engine keeps nothing of an archive that breaks off. So each layer goes in an archive of its own, as the last of an
-image that has the layers up to it: what an engine has of these it does not look for in the archive (moby,
-`image/tarexport/load.go`: a layer is looked up by the digest of its chain first). Such images have no name, and go
-when all is there. Decision 0029.
+An engine discards an interrupted archive completely. Each layer is therefore sent in its own archive, as the top
+layer of a partial image. The engine doesn't look in the archive for layers that it already has (moby,
+`image/tarexport/load.go`, looks up a layer by its chain ID first). The partial images are untagged, and are removed
+when the transfer is complete.
 """
 
 import asyncio
@@ -15,56 +15,59 @@ from typing import IO, Any
 import docker
 from docker.utils.json_stream import json_stream
 
+from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.raw_requests import send_request
 from iarnet.errors import Conflict, ImageUnavailable, ProviderError, ProviderRefused, ProviderUnavailable
 from iarnet.providers.base import ImageSource
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.image_archive import SavedImage
-from iarnet.providers.docker.raw_requests import request
+from iarnet.providers.docker.image_archive import ImageArchive
 
 
-async def carry(engine: Engine, image: str, source: ImageSource) -> None:
-    """Needs room for the image in the folder for temporary files.
+async def transfer_image(engine: EngineClient, image: str, source: ImageSource) -> None:
+    """Copy an image from `source` to the engine. The temporary directory must have space for the image.
 
-    Raises `ProviderUnavailable` when the connection is lost: then call it again.
+    Raises:
+        ProviderUnavailable: The connection was lost. Calling again resumes the transfer.
     """
     with TemporaryFile() as archive:
-        await _write(archive, source, image)
-        saved = await asyncio.to_thread(SavedImage, archive)
+        await _download(archive, source, image)
+        saved = await asyncio.to_thread(ImageArchive, archive)
         try:
-            await _by_layers(engine, saved)
+            await _load_missing_layers(engine, saved)
         except ProviderUnavailable:
             raise
         except (ProviderError, ProviderRefused):
-            # An engine that wants all layers in one archive, or one where somebody has just removed a layer.
-            await _load(engine, saved.whole())
-        await asyncio.gather(*(_forget(engine, saved.step_id(depth)) for depth in range(1, saved.depth)))
+            # The engine requires all layers in one archive, or a layer was removed during the transfer.
+            await _load(engine, saved.read_all())
+        await asyncio.gather(
+            *(_remove_partial_image(engine, saved.partial_image_id(depth)) for depth in range(1, saved.layer_count))
+        )
 
 
-async def _write(archive: IO[bytes], source: ImageSource, image: str) -> None:
-    async for chunk in source.export(image):
+async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None:
+    async for chunk in source.export_image(image):
         await asyncio.to_thread(archive.write, chunk)
 
 
-async def _by_layers(engine: Engine, saved: SavedImage) -> None:
-    there = await _deepest(engine, saved)
-    for depth in range(there + 1, saved.depth + 1):
-        await _load(engine, saved.step(depth, layer=True))
+async def _load_missing_layers(engine: EngineClient, saved: ImageArchive) -> None:
+    present = await _count_present_layers(engine, saved)
+    for depth in range(present + 1, saved.layer_count + 1):
+        await _load(engine, saved.read_partial(depth, include_layer=True))
 
 
-async def _deepest(engine: Engine, saved: SavedImage) -> int:
-    """How many of the layers are there already, from the first on: halving, with archives that hold no layer."""
-    there, lacking = 0, saved.depth + 1
-    middle = saved.depth
-    while there + 1 < lacking:
-        if await _takes(engine, saved.step(middle, layer=False)):
-            there = middle
+async def _count_present_layers(engine: EngineClient, saved: ImageArchive) -> int:
+    """Return how many leading layers the engine has, by binary search with archives that contain no layer data."""
+    present, missing = 0, saved.layer_count + 1
+    middle = saved.layer_count
+    while present + 1 < missing:
+        if await _try_load(engine, saved.read_partial(middle, include_layer=False)):
+            present = middle
         else:
-            lacking = middle
-        middle = (there + lacking) // 2
-    return there
+            missing = middle
+        middle = (present + missing) // 2
+    return present
 
 
-async def _takes(engine: Engine, archive: Iterator[bytes]) -> bool:
+async def _try_load(engine: EngineClient, archive: Iterator[bytes]) -> bool:
     try:
         await _load(engine, archive)
     except ProviderUnavailable:
@@ -74,19 +77,21 @@ async def _takes(engine: Engine, archive: Iterator[bytes]) -> bool:
     return True
 
 
-async def _load(engine: Engine, archive: Iterator[bytes]) -> None:
-    await engine.ask(lambda c: _send(c, archive))
+async def _load(engine: EngineClient, archive: Iterator[bytes]) -> None:
+    await engine.query(lambda c: _send(c, archive))
 
 
 def _send(client: docker.APIClient, archive: Iterator[bytes]) -> None:
-    """What goes wrong with an archive is said in an answer that begins with 200."""
-    answer = request(client, "POST", "/images/load", data=archive, params={"quiet": 1})
-    lines: Iterator[Any] = json_stream(iter([answer.text]))
+    """Post an archive to the engine, which reports load errors in the body of a 200 response."""
+    response = send_request(client, "POST", "/images/load", data=archive, params={"quiet": 1})
+    lines: Iterator[Any] = json_stream(iter([response.text]))
     for line in lines:
         if "error" in line:
-            raise ProviderError(str(line["error"]), where=client.base_url, hint="look at the engine's log there")
+            raise ProviderError(
+                str(line["error"]), where=client.base_url, hint="Check the Docker engine's log on its host."
+            )
 
 
-async def _forget(engine: Engine, id: str) -> None:
-    with suppress(ImageUnavailable, Conflict):  # it was not needed, or somebody uses it
-        await engine.ask(lambda c: c.remove_image(id))
+async def _remove_partial_image(engine: EngineClient, id: str) -> None:
+    with suppress(ImageUnavailable, Conflict):  # never created, or in use
+        await engine.query(lambda c: c.remove_image(id))

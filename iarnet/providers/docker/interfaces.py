@@ -1,4 +1,4 @@
-"""The IPv4 addresses of this machine."""
+"""The IPv4 network interfaces of this machine."""
 
 import socket
 from ipaddress import IPv4Interface
@@ -6,8 +6,8 @@ from ipaddress import IPv4Interface
 import psutil
 
 
-def interfaces() -> list[tuple[str, IPv4Interface]]:
-    """The name of an interface and an address that it has, for each address. Blocks."""
+def list_ipv4_interfaces() -> list[tuple[str, IPv4Interface]]:
+    """Return `(interface name, address)` for every IPv4 address of this machine. Blocks."""
     return [
         (name, IPv4Interface(f"{a.address}/{a.netmask}"))
         for name, addresses in psutil.net_if_addrs().items()

@@ -1,139 +1,166 @@
-"""Everything on an engine that carries an owner's mark, found by labels; and taking one of these away."""
+"""Listing and removal of the containers, networks and volumes that have an owner's label."""
 
 import asyncio
 import re
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from iarnet.docker_engine.client import EngineClient, or_none
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
-from iarnet.models.reconciliation import Belonging
-from iarnet.providers.docker.client import Engine, or_none
-from iarnet.providers.docker.gateway_container import MADE_OF
-from iarnet.providers.docker.names import Names
-from iarnet.providers.docker.spec import APP, COMPONENT, EPOCH, NAME, OWNER, REPLICA, REVISION, SPEC, gone, state_of
+from iarnet.models.reconciliation import ManagedResource
+from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
+from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.spec import (
+    APP_LABEL,
+    COMPONENT_LABEL,
+    EPOCH_LABEL,
+    NAME_LABEL,
+    OWNER_LABEL,
+    REPLICA_LABEL,
+    REVISION_LABEL,
+    SPEC_LABEL,
+    instance_from_labels,
+    parse_state,
+)
 
-_INSTANCE = {NAME, APP, COMPONENT, REVISION, REPLICA, EPOCH, SPEC}
-"""What makes a container an instance that can be judged. With less, or with nonsense, it is left alone."""
+_INSTANCE_LABELS = {NAME_LABEL, APP_LABEL, COMPONENT_LABEL, REVISION_LABEL, REPLICA_LABEL, EPOCH_LABEL, SPEC_LABEL}
+"""The labels that identify an instance. A container with missing or invalid labels is left alone."""
 
 
-class Owned:
-    """Three requests, however much there is."""
+class ResourceInventory:
+    """The managed resources on one engine."""
 
-    def __init__(self, engine: Engine, provider_id: str) -> None:
+    def __init__(self, engine: EngineClient, provider_id: str) -> None:
         self._engine = engine
         self._provider_id = provider_id
 
-    async def of(self, owner: str) -> list[Belonging]:
-        mine = {"label": f"{OWNER}={owner}"}
-        names = Names(owner)
+    async def list_resources(self, owner: str) -> list[ManagedResource]:
+        """List the owner's containers, networks and volumes, using three requests regardless of their number."""
+        filters = {"label": f"{OWNER_LABEL}={owner}"}
+        names = DockerNames(owner)
         containers, networks, volumes = await asyncio.gather(
-            self._engine.ask(lambda c: c.containers(all=True, filters=mine)),
-            self._engine.ask(lambda c: c.networks(filters=mine)),
-            self._engine.ask(lambda c: c.volumes(filters=mine)),
+            self._engine.query(lambda c: c.containers(all=True, filters=filters)),
+            self._engine.query(lambda c: c.networks(filters=filters)),
+            self._engine.query(lambda c: c.volumes(filters=filters)),
         )
-        found = [
-            *(self._container(each, names) for each in containers),
-            *(_network(each, names) for each in networks),
-            *(_volume(each, names) for each in volumes["Volumes"] or ()),
+        resources = [
+            *(self._container_resource(each, names) for each in containers),
+            *(_network_resource(each, names) for each in networks),
+            *(_volume_resource(each, names) for each in volumes["Volumes"] or ()),
         ]
-        return [belonging for belonging in found if belonging is not None]
+        return [resource for resource in resources if resource is not None]
 
-    async def container(self, id: str, owner: str) -> dict[str, Any] | None:
-        """Raises `SpecMismatch` when it isn't the owner's."""
-        found = await self._engine.container(id)
-        if found is not None:
-            _require_mark(found["Config"]["Labels"], owner, found["Name"].lstrip("/"))
-        return found
+    async def inspect_container(self, id: str, owner: str) -> dict[str, Any] | None:
+        """Return the container's inspect data, or None. Raises `SpecMismatch` if it lacks the owner's label."""
+        container = await self._engine.inspect_container(id)
+        if container is not None:
+            _require_owner_label(container["Config"]["Labels"], owner, container["Name"].lstrip("/"))
+        return container
 
     async def remove_network(self, id: str, owner: str) -> None:
-        """Nothing there is fine. Raises `SpecMismatch`, and `Conflict` while something is on it."""
-        found = await or_none(self._engine.ask(lambda c: c.inspect_network(id)))
-        if found is None:
+        """Remove a network if it exists. Raises `SpecMismatch` if it is unmanaged, `Conflict` if it is in use."""
+        network = await or_none(self._engine.query(lambda c: c.inspect_network(id)))
+        if network is None:
             return
-        _require_mark(found["Labels"], owner, found["Name"])
+        _require_owner_label(network["Labels"], owner, network["Name"])
         try:
             await or_none(self._engine.call(lambda c: c.remove_network(id)))
         except ProviderError as e:
             if "active endpoints" not in e.message:
                 raise
-            users = ", ".join(sorted(each["Name"] for each in found["Containers"].values()))
-            hint = f"`docker network disconnect {found['Name']} CONTAINER`, or restart the engine if nothing is on it"
-            raise Conflict(f"The network {found['Name']} is in use by {users or 'nobody'}", hint=hint) from e
+            users = ", ".join(sorted(each["Name"] for each in network["Containers"].values()))
+            hint = (
+                f"Run `docker network disconnect {network['Name']} CONTAINER`, or restart the engine if no "
+                "container is attached."
+            )
+            raise Conflict(f"Network {network['Name']} is in use by {users or 'stale endpoints'}.", hint=hint) from e
 
     async def remove_volume(self, id: str, owner: str) -> None:
-        """As `remove_network`."""
-        found = await or_none(self._engine.ask(lambda c: c.inspect_volume(id)))
-        if found is None:
+        """Remove a volume if it exists. Raises `SpecMismatch` if it is unmanaged, `Conflict` if it is in use."""
+        volume = await or_none(self._engine.query(lambda c: c.inspect_volume(id)))
+        if volume is None:
             return
-        _require_mark(found["Labels"], owner, id)
+        _require_owner_label(volume["Labels"], owner, id)
         try:
             await or_none(self._engine.call(lambda c: c.remove_volume(id)))
         except Conflict as e:
             raise Conflict(
-                f"The volume {id} is in use", hint=f"`docker ps -a --filter volume={id}` says by what"
+                f"Volume {id} is in use.", hint=f"List its containers with `docker ps -a --filter volume={id}`."
             ) from e
 
-    def _container(self, listed: dict[str, Any], names: Names) -> Belonging | None:
+    def _container_resource(self, listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
         labels = listed["Labels"]
-        if MADE_OF in labels:
-            beside = next(iter(called(listed)), "").removeprefix(names.companion(""))
-            return Belonging(kind="gateway", id=listed["Id"], name=beside)
-        if not _tells_enough(labels):
+        if GATEWAY_LABEL in labels:
+            provider_id = next(iter(container_names(listed)), "").removeprefix(names.gateway_container(""))
+            return ManagedResource(kind="gateway", id=listed["Id"], name=provider_id)
+        if not _has_instance_labels(labels):
             return None
         try:
-            instance = gone(labels, self._provider_id, id=listed["Id"], state=state_of(listed["State"]))
-        except ValueError:  # names that no application and no component can have
+            instance = instance_from_labels(
+                labels, self._provider_id, id=listed["Id"], state=parse_state(listed["State"])
+            )
+        except ValueError:  # invalid application or component name
             return None
-        return Belonging(
+        return ManagedResource(
             kind="instance",
             id=listed["Id"],
-            name=labels[NAME],
-            app=labels[APP],
-            component=labels[COMPONENT],
-            astray=not is_instance(labels, called(listed), names),
+            name=labels[NAME_LABEL],
+            app=labels[APP_LABEL],
+            component=labels[COMPONENT_LABEL],
+            misnamed=not is_instance_container(labels, container_names(listed), names),
             instance=instance,
         )
 
 
-def is_instance(labels: Mapping[str, str], called: Collection[str], names: Names) -> bool:
-    """Whether it is where a deployment looks for what has its name. Another one with its labels is astray."""
-    return _tells_enough(labels) and names.container(labels[NAME]) in called
+def is_instance_container(labels: Mapping[str, str], actual_names: Collection[str], names: DockerNames) -> bool:
+    """Return whether a container has valid instance labels and the name that they imply.
+
+    A container with such labels under another name is misnamed: deployments don't find it.
+    """
+    return _has_instance_labels(labels) and names.container(labels[NAME_LABEL]) in actual_names
 
 
-def called(listed: dict[str, Any]) -> list[str]:
+def container_names(listed: dict[str, Any]) -> list[str]:
+    """Return the names in a container list entry, without the leading slash."""
     return [name.lstrip("/") for name in listed["Names"] or ()]
 
 
-def _tells_enough(labels: Mapping[str, str]) -> bool:
-    return labels.keys() >= _INSTANCE and all(labels[key].isdecimal() for key in (REVISION, REPLICA, EPOCH))
+def _has_instance_labels(labels: Mapping[str, str]) -> bool:
+    return labels.keys() >= _INSTANCE_LABELS and all(
+        labels[key].isdecimal() for key in (REVISION_LABEL, REPLICA_LABEL, EPOCH_LABEL)
+    )
 
 
-def _network(listed: dict[str, Any], names: Names) -> Belonging | None:
+def _network_resource(listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
     labels = listed["Labels"] or {}
-    if APP not in labels:
+    if APP_LABEL not in labels:
         return None
-    home = names.network(labels[APP])
-    astray = not re.fullmatch(rf"{re.escape(home)}(\.[1-9]\d*)?", listed["Name"])
-    return Belonging(kind="network", id=listed["Id"], name=listed["Name"], app=labels[APP], astray=astray)
+    primary = names.network(labels[APP_LABEL])
+    misnamed = not re.fullmatch(rf"{re.escape(primary)}(\.[1-9]\d*)?", listed["Name"])
+    return ManagedResource(
+        kind="network", id=listed["Id"], name=listed["Name"], app=labels[APP_LABEL], misnamed=misnamed
+    )
 
 
-def _volume(listed: dict[str, Any], names: Names) -> Belonging | None:
+def _volume_resource(listed: dict[str, Any], names: DockerNames) -> ManagedResource | None:
     labels = listed["Labels"] or {}
-    if not {APP, COMPONENT} <= labels.keys():
+    if not {APP_LABEL, COMPONENT_LABEL} <= labels.keys():
         return None
-    app, component, full = labels[APP], labels[COMPONENT], listed["Name"]
+    app, component, full = labels[APP_LABEL], labels[COMPONENT_LABEL], listed["Name"]
     before, _, after = names.volume(app, component, "\n").partition("\n")
     short = full.removeprefix(before).removesuffix(after)
-    return Belonging(
+    return ManagedResource(
         kind="volume",
         id=full,
         name=f"{component}/{short}",
         app=app,
         component=component,
-        astray=names.volume(app, component, short) != full,
+        misnamed=names.volume(app, component, short) != full,
     )
 
 
-def _require_mark(labels: dict[str, str] | None, owner: str, name: str) -> None:
-    if (labels or {}).get(OWNER) != owner:
-        raise SpecMismatch(f"{name} is not ours any more", hint="look at who made it; it is left as it is")
+def _require_owner_label(labels: dict[str, str] | None, owner: str, name: str) -> None:
+    if (labels or {}).get(OWNER_LABEL) != owner:
+        raise SpecMismatch(
+            f"{name} is no longer managed by this node.", hint="It was left unchanged. Check who created it."
+        )

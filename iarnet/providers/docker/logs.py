@@ -1,4 +1,4 @@
-"""Output of a container, line by line, with its times and the stream it came from."""
+"""Container logs as lines with a timestamp and a stream name."""
 
 import struct
 from collections.abc import AsyncIterator, Iterator
@@ -8,20 +8,23 @@ from typing import Literal
 
 import requests
 
+from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.raw_requests import open_stream
 from iarnet.models.instance import LogLine, LogQuery
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.raw_requests import stream
 
-Frame = tuple[Literal["stdout", "stderr"], bytes]
+_Frame = tuple[Literal["stdout", "stderr"], bytes]
 
 _HEADER = struct.Struct(">BxxxL")
-_LONGEST = 64 * 1024
+_MAX_LINE_LENGTH = 64 * 1024
 
 
-async def logs(
-    engine: Engine, id: str, name: str, query: LogQuery, *, terminal: bool = False
+async def stream_logs(
+    engine: EngineClient, id: str, name: str, query: LogQuery, *, tty: bool = False
 ) -> AsyncIterator[LogLine]:
-    """Lines carry `name`; `terminal`: whether its program has one. Raises `NotFound`."""
+    """Stream a container's log lines, attributed to instance `name`. Raises `NotFound`.
+
+    `tty` must match the container's configuration, because it changes the framing.
+    """
     parameters = {
         "stdout": 1,
         "stderr": 1,
@@ -30,57 +33,59 @@ async def logs(
         "tail": query.tail,
         "since": f"{query.since.timestamp():.6f}" if query.since else "",
     }
-    lines = Lines(name)
-    cut = terminal_frames if terminal else frames
+    lines = _LineAssembler(name)
+    parse = _read_tty_frames if tty else _read_multiplexed_frames
     async with aclosing(
-        engine.stream(lambda c: stream(c, "GET", f"/containers/{id}/logs", cut, params=parameters))
+        engine.stream(lambda c: open_stream(c, "GET", f"/containers/{id}/logs", parse, params=parameters))
     ) as received:
         async for frame in received:
             for line in lines.add(frame):
                 yield line
-    for line in lines.rest():
+    for line in lines.flush():
         yield line
 
 
-class Lines:
-    """Puts frames together to lines.
+class _LineAssembler:
+    """Reassembles log frames into lines.
 
-    The engine cuts long lines into frames, each with a time of its own and only the last with a line end.
+    The engine splits a long line into frames. Each has its own timestamp, and only the last ends with a newline.
     """
 
     def __init__(self, instance: str) -> None:
         self._instance = instance
-        self._open: dict[str, LogLine] = {}
+        self._partial: dict[str, LogLine] = {}
 
-    def add(self, frame: Frame) -> list[LogLine]:
+    def add(self, frame: _Frame) -> list[LogLine]:
+        """Add a frame and return the line that it completes, if any."""
         source, data = frame
         stamp, _, text = data.decode(errors="replace").partition(" ")
-        begun = self._open.pop(source, None)
-        if begun is None:
-            begun = LogLine(instance=self._instance, time=datetime.fromisoformat(stamp), stream=source, text="")
-        line = begun.model_copy(update={"text": begun.text + text.removesuffix("\n").removesuffix("\r")})
-        if text.endswith("\n") or len(line.text) >= _LONGEST:
+        partial = self._partial.pop(source, None)
+        if partial is None:
+            partial = LogLine(instance=self._instance, time=datetime.fromisoformat(stamp), stream=source, text="")
+        line = partial.model_copy(update={"text": partial.text + text.removesuffix("\n").removesuffix("\r")})
+        if text.endswith("\n") or len(line.text) >= _MAX_LINE_LENGTH:
             return [line]
-        self._open[source] = line
+        self._partial[source] = line
         return []
 
-    def rest(self) -> list[LogLine]:
-        return list(self._open.values())
+    def flush(self) -> list[LogLine]:
+        """Return the unterminated lines that remain at the end of the log."""
+        return list(self._partial.values())
 
 
-def terminal_frames(response: requests.Response) -> Iterator[Frame]:
-    """The output of a program with a terminal: lines as they are, in one stream."""
+def _read_tty_frames(response: requests.Response) -> Iterator[_Frame]:
+    """Parse the log of a container with a TTY: plain lines, all on stdout."""
     rest = b""
-    while read := response.raw.read1(_LONGEST):
-        *whole, rest = (rest + read).split(b"\n")
-        yield from (("stdout", line + b"\n") for line in whole)
+    while chunk := response.raw.read1(_MAX_LINE_LENGTH):
+        *lines, rest = (rest + chunk).split(b"\n")
+        yield from (("stdout", line + b"\n") for line in lines)
     if rest:
         yield "stdout", rest
 
 
-def frames(response: requests.Response) -> Iterator[Frame]:
-    """The output of a program without a terminal, as the engine sends it: stream and length, then so many bytes."""
+def _read_multiplexed_frames(response: requests.Response) -> Iterator[_Frame]:
+    """Parse a multiplexed log, in which each frame has a header with its stream ID and length."""
     raw = response.raw
     while len(header := raw.read(_HEADER.size)) == _HEADER.size:
-        number, length = _HEADER.unpack(header)
-        yield ("stderr" if number == 2 else "stdout"), raw.read(length)
+        stream_id, length = _HEADER.unpack(header)
+        yield ("stderr" if stream_id == 2 else "stdout"), raw.read(length)

@@ -1,23 +1,27 @@
-"""What things are called on an engine: two installations that share one never mean the same thing."""
+"""Names of Docker objects. They include the owner, so installations that share an engine don't collide."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Names:
-    """`owner` is the installation that they belong to."""
+class DockerNames:
+    """Builds the Docker object names of the installation `owner`."""
 
     owner: str
 
     def container(self, instance: str) -> str:
+        """Return the container name of an instance."""
         return f"{instance}.{self.owner}"
 
-    def network(self, app: str, slot: int = 0) -> str:
-        home = f"iarnet-{app}.{self.owner}"
-        return f"{home}.{slot}" if slot else home
+    def network(self, app: str, address_index: int = 0) -> str:
+        """Return the name of an application's network, or of the empty network for an additional address."""
+        primary = f"iarnet-{app}.{self.owner}"
+        return f"{primary}.{address_index}" if address_index else primary
 
     def volume(self, app: str, component: str, volume: str) -> str:
+        """Return the name of a component's volume."""
         return f"iarnet-{app}-{component}-{volume}.{self.owner}"
 
-    def companion(self, provider_id: str) -> str:
+    def gateway_container(self, provider_id: str) -> str:
+        """Return the name of a provider's gateway container."""
         return f"iarnet-gateway.{self.owner}.{provider_id}"

@@ -1,4 +1,4 @@
-"""One network per application, with a small subnet of its own from the pool, and further addresses of the host."""
+"""Application networks: one small subnet from the pool per application, plus additional gateway addresses."""
 
 import asyncio
 import hashlib
@@ -11,119 +11,136 @@ from typing import Any
 import structlog
 from docker.types import IPAMConfig, IPAMPool
 
+from iarnet.docker_engine.client import EngineClient, or_none
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, ProviderError, SpecMismatch
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.docker.client import Engine, or_none
-from iarnet.providers.docker.interfaces import interfaces
-from iarnet.providers.docker.names import Names
-from iarnet.providers.docker.spec import APP, OWNER
+from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.spec import APP_LABEL, OWNER_LABEL
 
 _log = structlog.get_logger(__name__)
 
-PREFIX = 26
-"""61 addresses for instances; a pool of /16 has 1,024 such networks. An app of many gets a larger one."""
+DEFAULT_PREFIX_LENGTH = 26
+"""Holds 61 instances; a /16 pool has 1,024 such subnets. Larger applications get a larger subnet."""
 
-_NO_INSTANCES = 3
-"""Addresses of a network that instances can't have: its first, the host's and the last."""
+_RESERVED_ADDRESSES = 3
+"""The network, gateway and broadcast addresses."""
 
-EMPTY = 30
-"""Of a network without instances, which is there for the host's address in it: no engine makes a smaller one."""
+EMPTY_PREFIX_LENGTH = 30
+"""For an empty network that only provides an additional host address. Engines allow no smaller subnet."""
 
-_SHARE_OF_EMPTY = 16
-"""They begin in the last 1/16 of the pool, so that they don't break up the subnets that instances need."""
+_EMPTY_POOL_DIVISOR = 16
+"""Empty networks start in the last 1/16 of the pool, so that they don't fragment the larger subnets."""
 
-_UNCHANGED = {"com.docker.network.bridge.enable_ip_masquerade": "false"}
-"""What the host sends from an address of an empty network keeps this address, also where the engine would take it for
-a new connection: an answer to a datagram that comes late."""
+_NO_MASQUERADE = {"com.docker.network.bridge.enable_ip_masquerade": "false"}
+"""Keeps the source address of packets that the host sends from an empty network's address.
+
+The engine would otherwise masquerade a late reply to a datagram, which it treats as a new connection.
+"""
 
 _BRIDGE = re.compile(r"br-[0-9a-f]{12}")
-"""What an engine calls the interface of a network that it makes: by the first digits of the network's ID."""
+"""The interface name of a Docker network, made of the first digits of its ID."""
 
-_RACE_S = 2.0
+_RACE_TIMEOUT_S = 2.0
 _RACE_POLL_S = 0.05
 
 
-def prefix_for(room: int) -> int:
-    """Of the smallest network in which so many instances can all be replaced at once: a network can't grow."""
-    return min(PREFIX, 32 - (2 * room + _NO_INSTANCES - 1).bit_length())
+def subnet_prefix_length(network_size: int) -> int:
+    """Return the prefix length of a subnet in which `network_size` instances can be replaced concurrently.
 
-
-def candidates(
-    pool: str, name: str, taken: Iterable[IPv4Network], slot: int = 0, prefix: int = PREFIX
-) -> Iterator[IPv4Network]:
-    """The subnets of `pool` that overlap none of `taken`, each once. `prefix` is for what has instances, at slot 0.
-
-    They start at a place that the name decides: two that make the same network at once try the same subnet first, and
-    the engine lets only one of them have it. So does one that makes it again.
+    A network can't be resized later.
     """
-    prefix = EMPTY if slot else prefix
-    whole = IPv4Network(pool)
-    if prefix < whole.prefixlen:
+    return min(DEFAULT_PREFIX_LENGTH, 32 - (2 * network_size + _RESERVED_ADDRESSES - 1).bit_length())
+
+
+def free_subnets(
+    pool: str, name: str, taken: Iterable[IPv4Network], address_index: int = 0, prefix: int = DEFAULT_PREFIX_LENGTH
+) -> Iterator[IPv4Network]:
+    """Yield each subnet of `pool` that overlaps none of `taken`. `prefix` applies to address index 0 only.
+
+    The start position is a hash of `name`. Processes that create the same network concurrently therefore try the same
+    subnet first, and the engine lets only one succeed. A recreated network also tries its previous subnet first.
+    """
+    prefix = EMPTY_PREFIX_LENGTH if address_index else prefix
+    pool_network = IPv4Network(pool)
+    if prefix < pool_network.prefixlen:
         return
-    count = 1 << (prefix - whole.prefixlen)
-    among = max(1, count // _SHARE_OF_EMPTY) if slot else count
-    first = count - among + int.from_bytes(hashlib.sha256(name.encode()).digest()[:4]) % among
+    count = 1 << (prefix - pool_network.prefixlen)
+    start_range = max(1, count // _EMPTY_POOL_DIVISOR) if address_index else count
+    first = count - start_range + int.from_bytes(hashlib.sha256(name.encode()).digest()[:4]) % start_range
     occupied = list(taken)
-    for place in range(first, first + count):
-        address = int(whole.network_address) + (place % count << (32 - prefix))
+    for position in range(first, first + count):
+        address = int(pool_network.network_address) + (position % count << (32 - prefix))
         subnet = IPv4Network((address, prefix))
         if not any(subnet.overlaps(t) for t in occupied):
             yield subnet
 
 
-class Networks:
-    """Those of a local engine stay clear of this machine's other interfaces; a remote one's can't be seen here."""
+class DockerNetworks:
+    """Creates and removes application networks on one engine.
 
-    def __init__(self, engine: Engine, names: Names, pool: str) -> None:
+    On a local engine, subnets avoid this machine's other interfaces. A remote host's interfaces are not visible.
+    """
+
+    def __init__(self, engine: EngineClient, names: DockerNames, pool: str) -> None:
         self._engine = engine
         self._names = names
         self._pool = pool
 
-    async def ensure(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
-        """With room for so many instances and their successors, if it is made now.
+    async def ensure(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+        """Return the application's network, creating it for `network_size` instances if necessary.
 
-        Raises `SpecMismatch` when a network of this name is not ours, `InsufficientCapacity` when the
-        pool is used up, and
-        `NotFound` for a further slot of an app that has no network.
+        An additional address belongs to an empty network. Instances can reach it, because the host accepts packets
+        for any of its addresses on any bridge.
 
-        The address of a further slot is that of an empty network. Instances reach it: the host takes what is for any
-        of its addresses, whichever bridge it comes from.
+        Raises:
+            SpecMismatch: An unmanaged network has the same name.
+            InsufficientCapacity: The pool has no free subnet.
+            NotFound: `address_index` is not 0 and the application has no network.
         """
-        if not slot:
-            return await self._ensured(app, 0, prefix_for(room))
+        if not address_index:
+            return await self._get_or_create(app, 0, subnet_prefix_length(network_size))
         name = self._names.network(app)
-        home = await self._found(name)
-        if home is None:
-            raise NotFound(f"There is no network {name}", where=self._engine.connection.url, hint="make it first")
-        return AppNetwork(address=(await self._ensured(app, slot)).address, subnet=home.subnet)
+        primary = await self._inspect(name)
+        if primary is None:
+            raise NotFound(
+                f"Network {name} was not found.",
+                where=self._engine.connection.url,
+                hint="Create the application's network first.",
+            )
+        return AppNetwork(address=(await self._get_or_create(app, address_index)).address, subnet=primary.subnet)
 
-    async def _ensured(self, app: str, slot: int, prefix: int = PREFIX) -> AppNetwork:
-        name = self._names.network(app, slot)
-        if there := await self._found(name):
-            return there
-        bridges, others = await self._interfaces()
-        taken = [*others, *await self._taken()]
-        # A bridge without a network was left by another engine, or it is the first that shows of a network which
-        # somebody is just making, perhaps this one. If it is none of this name after a wait, it is passed over.
-        wanted = next(candidates(self._pool, name, taken, slot, prefix), None)
-        if wanted and any(wanted.overlaps(b) for b in bridges) and (there := await self._appears(name)):
-            return there
-        for subnet in candidates(self._pool, name, [*taken, *bridges], slot, prefix):
-            if made := await self._create(app, slot, subnet) or await self._appears(name):
-                return made
+    async def _get_or_create(self, app: str, address_index: int, prefix: int = DEFAULT_PREFIX_LENGTH) -> AppNetwork:
+        name = self._names.network(app, address_index)
+        if existing := await self._inspect(name):
+            return existing
+        bridges, others = await self._host_subnets()
+        taken = [*others, *await self._used_subnets()]
+        # A bridge without a network was either left by another engine or belongs to a network that is being created,
+        # possibly this one. Wait for the name to appear, and skip the subnet if it doesn't.
+        preferred = next(free_subnets(self._pool, name, taken, address_index, prefix), None)
+        if (
+            preferred
+            and any(preferred.overlaps(b) for b in bridges)
+            and (existing := await self._wait_for_creation(name))
+        ):
+            return existing
+        for subnet in free_subnets(self._pool, name, [*taken, *bridges], address_index, prefix):
+            if created := await self._create(app, address_index, subnet) or await self._wait_for_creation(name):
+                return created
         raise InsufficientCapacity(
-            f"No subnet is left in {self._pool} for the network {name}",
+            f"The pool {self._pool} has no free subnet for network {name}.",
             where=self._engine.connection.url,
-            hint="remove networks that nobody uses, or set `docker.network_pool` to a larger range that is free",
+            hint="Remove unused networks, or set `docker.network_pool` to a larger free range.",
         )
 
     async def remove(self, app: str) -> None:
-        """With its further addresses. Nothing there is fine. Raises `Conflict` while instances are on it."""
+        """Remove the application's networks, if any. Raises `Conflict` while containers are attached."""
         name = self._names.network(app)
-        await self._found(name)
-        mine = {"name": name, "label": f"{OWNER}={self._names.owner}"}
-        named = [each["Name"] for each in await self._engine.ask(lambda c: c.networks(filters=mine))]
-        for each in sorted(n for n in named if n == name or n.startswith(f"{name}.")):
+        await self._inspect(name)
+        filters = {"name": name, "label": f"{OWNER_LABEL}={self._names.owner}"}
+        names = [each["Name"] for each in await self._engine.query(lambda c: c.networks(filters=filters))]
+        for each in sorted(n for n in names if n == name or n.startswith(f"{name}.")):
             await self._remove(each)
 
     async def _remove(self, name: str) -> None:
@@ -132,45 +149,50 @@ class Networks:
         except ProviderError as e:
             if "active endpoints" not in e.message:
                 raise
-            await self._refuse_or_leave(name, e)
+            await self._handle_active_endpoints(name, e)
 
-    async def _refuse_or_leave(self, name: str, error: ProviderError) -> None:
-        found = await or_none(self._engine.ask(lambda c: c.inspect_network(name)))
-        if found is not None and found["Containers"]:
-            users = ", ".join(sorted(each["Name"] for each in found["Containers"].values()))
-            raise Conflict(f"The network {name} is in use by {users}", hint="remove its instances first") from error
-        # Engine 20.10 sometimes loses count of a network's endpoints (seen twice in 450 starts that overlapped with
-        # stops on one network). Nothing but a restart of the engine helps, and the network does no harm: it is used
-        # again by the next deployment.
-        _log.warning("network_not_removed", network=name, engine=error.where, hint="restart the engine to remove it")
+    async def _handle_active_endpoints(self, name: str, error: ProviderError) -> None:
+        network = await or_none(self._engine.query(lambda c: c.inspect_network(name)))
+        if network is not None and network["Containers"]:
+            users = ", ".join(sorted(each["Name"] for each in network["Containers"].values()))
+            raise Conflict(f"Network {name} is in use by {users}.", hint="Remove its instances first.") from error
+        # Engine 20.10 sometimes miscounts a network's endpoints (seen twice in 450 starts that overlapped with stops
+        # on one network). Only an engine restart fixes that. The network is harmless, and the next deployment reuses
+        # it.
+        _log.warning(
+            "network not removed: stale endpoints",
+            network=name,
+            engine=error.where,
+            hint="Restart the Docker engine to remove it.",
+        )
 
-    async def _found(self, name: str) -> AppNetwork | None:
-        found = await or_none(self._engine.ask(lambda c: c.inspect_network(name)))
-        if found is None:
+    async def _inspect(self, name: str) -> AppNetwork | None:
+        network = await or_none(self._engine.query(lambda c: c.inspect_network(name)))
+        if network is None:
             return None
-        if (found["Labels"] or {}).get(OWNER) != self._names.owner:
+        if (network["Labels"] or {}).get(OWNER_LABEL) != self._names.owner:
             raise SpecMismatch(
-                f"A network {name} exists that this node did not make",
-                hint=f"`docker network rm {name}`, or rename the app",
+                f"Network {name} already exists and is not managed by this node.",
+                hint=f"Remove it with `docker network rm {name}`, or rename the application.",
             )
-        return next(_described(pool) for pool in found["IPAM"]["Config"] if "." in pool["Subnet"])
+        return next(_to_app_network(pool) for pool in network["IPAM"]["Config"] if "." in pool["Subnet"])
 
-    async def _appears(self, name: str) -> AppNetwork | None:
-        """If somebody else is just making it: the engine knows its subnet some time before its name."""
+    async def _wait_for_creation(self, name: str) -> AppNetwork | None:
+        """Wait briefly for a network that is being created: the engine reserves its subnet before its name."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(_RACE_S):
-                while (there := await self._found(name)) is None:  # noqa: ASYNC110 - the other may be another process
+            async with asyncio.timeout(_RACE_TIMEOUT_S):
+                while (existing := await self._inspect(name)) is None:  # noqa: ASYNC110 - the creator may be another process
                     await asyncio.sleep(_RACE_POLL_S)
-                return there
+                return existing
         return None
 
-    async def _create(self, app: str, slot: int, subnet: IPv4Network) -> AppNetwork | None:
-        """None when somebody else has the name or the subnet meanwhile."""
-        made = AppNetwork(address=str(subnet[1]), subnet=str(subnet))
-        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=made.subnet, gateway=made.address)])
-        labels = {OWNER: self._names.owner, APP: app}
-        options = _UNCHANGED if slot else None
-        name = self._names.network(app, slot)
+    async def _create(self, app: str, address_index: int, subnet: IPv4Network) -> AppNetwork | None:
+        """Create the network, or return None if its name or subnet was taken in the meantime."""
+        created = AppNetwork(address=str(subnet[1]), subnet=str(subnet))
+        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=created.subnet, gateway=created.address)])
+        labels = {OWNER_LABEL: self._names.owner, APP_LABEL: app}
+        options = _NO_MASQUERADE if address_index else None
+        name = self._names.network(app, address_index)
         try:
             await self._engine.call(
                 lambda c: c.create_network(name, "bridge", options, ipam, labels=labels, check_duplicate=True)
@@ -179,26 +201,29 @@ class Networks:
             if isinstance(e, Conflict) or "overlap" in e.message.lower():
                 return None
             raise
-        return made
+        return created
 
-    async def _interfaces(self) -> tuple[list[IPv4Network], list[IPv4Network]]:
-        """The subnets of the bridges that engines of this machine made, and those of its other interfaces."""
-        found = await asyncio.to_thread(interfaces) if self._engine.connection.local else []
-        bridges = [interface.network for name, interface in found if _BRIDGE.fullmatch(name)]
-        return bridges, [interface.network for name, interface in found if not _BRIDGE.fullmatch(name)]
+    async def _host_subnets(self) -> tuple[list[IPv4Network], list[IPv4Network]]:
+        """Return the subnets of this machine's Docker bridges and those of its other interfaces."""
+        addresses = await asyncio.to_thread(list_ipv4_interfaces) if self._engine.connection.local else []
+        bridges = [interface.network for name, interface in addresses if _BRIDGE.fullmatch(name)]
+        return bridges, [interface.network for name, interface in addresses if not _BRIDGE.fullmatch(name)]
 
-    async def _taken(self) -> list[IPv4Network]:
-        networks: list[dict[str, Any]] = await self._engine.ask(lambda c: c.networks())
+    async def _used_subnets(self) -> list[IPv4Network]:
+        networks: list[dict[str, Any]] = await self._engine.query(lambda c: c.networks())
         configs = [pool for n in networks for pool in (n["IPAM"]["Config"] or ())]
         subnets = [ip_network(pool["Subnet"], strict=False) for pool in configs if pool.get("Subnet")]
         return [s for s in subnets if isinstance(s, IPv4Network)]
 
 
-def gateway_of(pool: dict[str, str]) -> str:
-    """The address of this machine in a network. Where an engine names none, it took the first: also for its default
-    bridge until it is started for the second time."""
+def ipam_gateway_address(pool: dict[str, str]) -> str:
+    """Return the host's address in a network, from an entry of its IPAM configuration.
+
+    If the entry names no gateway, the engine uses the first address. That is also the case for the default bridge
+    until the engine's first restart.
+    """
     return pool.get("Gateway") or str(ip_network(pool["Subnet"])[1])
 
 
-def _described(pool: dict[str, str]) -> AppNetwork:
-    return AppNetwork(address=gateway_of(pool), subnet=pool["Subnet"])
+def _to_app_network(pool: dict[str, str]) -> AppNetwork:
+    return AppNetwork(address=ipam_gateway_address(pool), subnet=pool["Subnet"])

@@ -1,63 +1,79 @@
-"""Host ports of an engine: which are free, and who holds the others."""
+"""Availability of host ports on an engine's host."""
 
 import asyncio
 import socket
 from typing import Any
 
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.spec import APP, COMPONENT
+from iarnet.docker_engine.client import EngineClient
+from iarnet.providers.docker.spec import APP_LABEL, COMPONENT_LABEL
 
-ANY = "0.0.0.0"
-_OF_NOBODY = "192.0.2.1"  # https://www.rfc-editor.org/rfc/rfc5737
+_WILDCARD_ADDRESS = "0.0.0.0"
+_UNASSIGNED_ADDRESS = "192.0.2.1"  # https://www.rfc-editor.org/rfc/rfc5737
 _IP_FREEBIND = 15
-_KINDS = {"tcp": socket.SOCK_STREAM, "udp": socket.SOCK_DGRAM}
-# A firewall may just not answer.
-_CONNECT_S = 0.5
+_SOCKET_TYPES = {"tcp": socket.SOCK_STREAM, "udp": socket.SOCK_DGRAM}
+# A firewall may drop the connection attempt silently.
+_CONNECT_TIMEOUT_S = 0.5
 
 
-class Ports:
-    def __init__(self, engine: Engine, publish_address: str) -> None:
+class HostPortChecker:
+    """Checks whether host ports are free, and finds what uses them."""
+
+    def __init__(self, engine: EngineClient, publish_address: str) -> None:
         self._engine = engine
         self._address = publish_address
 
-    async def free(self, port: int, protocol: str) -> bool:
-        """On a remote engine besides its containers only what lets us connect is seen; a start finds out the rest."""
-        if await self._publishing(port, protocol):
+    async def is_free(self, port: int, protocol: str) -> bool:
+        """Return whether a port can be published.
+
+        On a remote engine, only published container ports and TCP ports that accept a connection from here are
+        detected. Other conflicts show when the container starts.
+        """
+        if await self._containers_publishing(port, protocol):
             return False
         if self._engine.connection.local:
             return _can_bind(self._address, port, protocol)
-        return protocol != "tcp" or not await _answers(self._engine.connection.host, port)
+        return protocol != "tcp" or not await _accepts_connection(self._engine.connection.host, port)
 
-    async def free_inside(self, port: int, protocol: str) -> bool:
-        """What listens at all addresses is in the way, but for gateways. Of a remote engine that can't be seen."""
-        return not self._engine.connection.local or _binds(_OF_NOBODY, port, protocol, shared=True)
+    async def is_free_privately(self, port: int, protocol: str) -> bool:
+        """Return whether a gateway can bind the port on an application's private address.
 
-    async def holder(self, ports: list[int]) -> str:
+        A wildcard listener conflicts, unless it is a gateway. On a remote engine this can't be checked and is assumed
+        true.
+        """
+        return not self._engine.connection.local or _try_bind(_UNASSIGNED_ADDRESS, port, protocol, shared=True)
+
+    async def describe_user(self, ports: list[int]) -> str:
+        """Return a description of what uses one of the ports, for an error message."""
         for port in ports:
-            for found in await self._publishing(port, "tcp", "udp"):
-                return _described(found)
-        return "another program on that host"
+            for container in await self._containers_publishing(port, "tcp", "udp"):
+                return _describe_container(container)
+        return "another process on the host"
 
-    async def _publishing(self, port: int, *protocols: str) -> list[dict[str, Any]]:
-        wanted = {"publish": [f"{port}/{protocol}" for protocol in protocols]}
-        found: list[dict[str, Any]] = await self._engine.ask(lambda c: c.containers(filters=wanted))
-        return found
+    async def _containers_publishing(self, port: int, *protocols: str) -> list[dict[str, Any]]:
+        filters = {"publish": [f"{port}/{protocol}" for protocol in protocols]}
+        containers: list[dict[str, Any]] = await self._engine.query(lambda c: c.containers(filters=filters))
+        return containers
 
 
 def _can_bind(address: str, port: int, protocol: str) -> bool:
-    """What gateways serve applications at are addresses of their own, and in nobody's way. They share their ports, so
-    that at all addresses only others are seen; what they publish is seen at the one that applications don't have."""
-    if address != ANY:
-        return _binds(address, port, protocol, shared=False)
-    return _binds(ANY, port, protocol, shared=True) and _binds("127.0.0.1", port, protocol, shared=False)
+    """Return whether the port is free for publishing on `address`.
+
+    Gateway listeners on applications' private addresses don't conflict. They use SO_REUSEPORT, so a shared wildcard
+    bind detects only other processes. Ports that a gateway publishes are detected on the loopback address.
+    """
+    if address != _WILDCARD_ADDRESS:
+        return _try_bind(address, port, protocol, shared=False)
+    return _try_bind(_WILDCARD_ADDRESS, port, protocol, shared=True) and _try_bind(
+        "127.0.0.1", port, protocol, shared=False
+    )
 
 
-def _binds(address: str, port: int, protocol: str, *, shared: bool) -> bool:
-    with socket.socket(socket.AF_INET, _KINDS[protocol]) as attempt:
-        # Else connections that ended a moment ago would count as a holder.
+def _try_bind(address: str, port: int, protocol: str, *, shared: bool) -> bool:
+    with socket.socket(socket.AF_INET, _SOCKET_TYPES[protocol]) as attempt:
+        # Without this, connections in TIME_WAIT would make the port look used.
         attempt.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, int(protocol == "tcp"))
         attempt.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(shared))
-        if address == _OF_NOBODY:
+        if address == _UNASSIGNED_ADDRESS:
             attempt.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
         try:
             attempt.bind((address, port))
@@ -66,9 +82,9 @@ def _binds(address: str, port: int, protocol: str, *, shared: bool) -> bool:
     return True
 
 
-async def _answers(host: str, port: int) -> bool:
+async def _accepts_connection(host: str, port: int) -> bool:
     try:
-        async with asyncio.timeout(_CONNECT_S):
+        async with asyncio.timeout(_CONNECT_TIMEOUT_S):
             _, writer = await asyncio.open_connection(host, port)
     except (OSError, TimeoutError):
         return False
@@ -76,9 +92,9 @@ async def _answers(host: str, port: int) -> bool:
     return True
 
 
-def _described(container: dict[str, Any]) -> str:
+def _describe_container(container: dict[str, Any]) -> str:
     name = container["Names"][0].lstrip("/")
     labels = container["Labels"]
-    if APP not in labels:
-        return f"the container {name}"
-    return f"{labels[COMPONENT]} of {labels[APP]} ({name})"
+    if APP_LABEL not in labels:
+        return f"container {name}"
+    return f"{labels[COMPONENT_LABEL]} of {labels[APP_LABEL]} ({name})"

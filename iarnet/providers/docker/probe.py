@@ -1,140 +1,148 @@
-"""Whether a container answers: from here where its address can be reached, else from inside it."""
+"""Health checks of containers: over the network where possible, otherwise from inside the container."""
 
 import asyncio
 import sys
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
-from importlib import import_module
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 
+from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.ssh import SshTunnel
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.models.component import HealthCheck
-from iarnet.models.instance import Instance, Listener, ProbeResult
-from iarnet.providers.docker.client import Engine
-from iarnet.providers.docker.exec import NO_SUCH_PROGRAM, execute
-from iarnet.providers.docker.exec_stream import Channel
-from iarnet.providers.docker.gateway_container import Companion
-from iarnet.providers.docker.ssh import SshTunnel
-from iarnet.providers.exec_result import ended
-from iarnet.providers.probe import Dial, Pair, probe_port
+from iarnet.models.instance import Instance, ListeningSocket, ProbeResult
+from iarnet.providers.docker.exec import COMMAND_NOT_FOUND_CODES, open_exec_session
+from iarnet.providers.docker.exec_stream import ExecStream
+from iarnet.providers.docker.gateway_container import GatewayContainer
+from iarnet.providers.exec_result import collect_exec_result
+from iarnet.providers.probe import Dialer, StreamPair, probe_port
 
 _TABLES = ("tcp", "tcp6")
-_SHOW_TABLES = ["cat", *(f"/proc/net/{name}" for name in _TABLES)]
+_CAT_TABLES = ["cat", *(f"/proc/net/{name}" for name in _TABLES)]
 _HEADING = "local_address"
-_LISTENING = "0A"
-_SHOWN = 200
-_PATIENCE_S = 0.5
+_TCP_LISTEN_STATE = "0A"
+_OUTPUT_TAIL_CHARS = 200
+_REFUSAL_TIMEOUT_S = 0.5
 
 
-class Prober:
-    """`companion`: what can connect to instances of an engine elsewhere, if it is there."""
+class ContainerProber:
+    """Runs health checks against containers. On a remote engine it can connect through the gateway container."""
 
-    def __init__(self, engine: Engine, companion: Companion | None = None) -> None:
+    def __init__(self, engine: EngineClient, gateway_container: GatewayContainer | None = None) -> None:
         self._engine = engine
-        self._companion = companion
+        self._gateway_container = gateway_container
 
     async def probe(self, instance: Instance, check: HealthCheck) -> ProbeResult:
+        """Run a health check once. A check without a port uses the instance's first TCP port."""
         if instance.state != "running":
-            return ProbeResult(ready=False, running=False, detail=_why_not_running(instance))
+            return ProbeResult(ready=False, running=False, detail=_describe_state(instance))
         if check.type == "none":
             return ProbeResult(ready=True, detail="running")
         if check.type == "command":
-            return await self._command(instance, check)
+            return await self._probe_command(instance, check)
         port = check.port or next((p.port for p in instance.ports if p.protocol == "tcp"), None)
         if port is None:
-            return ProbeResult(ready=False, detail=f"the {check.type} check names no port and the component has none")
-        return await self._port(instance, check, port)
+            return ProbeResult(ready=False, detail=f"neither the {check.type} check nor the component has a port")
+        return await self._probe_port(instance, check, port)
 
-    async def listening(self, instance: Instance, pid: int) -> tuple[Listener, ...] | None:
-        """`pid`: of its program, on the engine's machine. From inside where the image has `cat`."""
+    async def list_listeners(self, instance: Instance, pid: int) -> tuple[ListeningSocket, ...] | None:
+        """Return the instance's listening TCP sockets, or None if they can't be read.
+
+        They are read with `cat` inside the container or, on a local engine, from `/proc` for the host process ID
+        `pid`.
+        """
         if instance.state != "running":
             return ()
-        code, output = await self._run(instance, _SHOW_TABLES)
-        if code not in NO_SUCH_PROGRAM:
-            return listeners(output) if _HEADING in output else None
+        code, output = await self._run(instance, _CAT_TABLES)
+        if code not in COMMAND_NOT_FOUND_CODES:
+            return parse_listeners(output) if _HEADING in output else None
         if not (self._engine.connection.local and instance.address):
             return None
-        table = await asyncio.to_thread(_seen_from_here, pid, instance.address)
-        return None if table is None else listeners(table)
+        table = await asyncio.to_thread(_read_host_socket_tables, pid, instance.address)
+        return None if table is None else parse_listeners(table)
 
-    async def _port(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
+    async def _probe_port(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
         connection = self._engine.connection
         if connection.local and instance.address:
-            return await self._asked(check, instance.address, port)
+            return await self._probe_directly(check, instance.address, port)
         if connection.tunnel and instance.address:
-            # A check by gRPC is no more than a connection there.
-            patience_s = 0 if check.type == "http" else _PATIENCE_S
-            return await probe_port(check, instance.address, port, through(connection.tunnel, patience_s))
+            # Through the tunnel, a gRPC check only tests the TCP connection.
+            refusal_timeout_s = 0 if check.type == "http" else _REFUSAL_TIMEOUT_S
+            return await probe_port(check, instance.address, port, _ssh_dialer(connection.tunnel, refusal_timeout_s))
         published = next((p.host_port for p in instance.ports if p.port == port and p.host_port), None)
         if published:
-            return await self._asked(check, connection.host, published)
-        if self._companion and instance.address:
+            return await self._probe_directly(check, connection.host, published)
+        if self._gateway_container and instance.address:
             with suppress(NotFound, Conflict):
-                return await probe_port(check, instance.address, port, beside(self._companion))
-        return await self._listening(instance, check, port)
+                return await probe_port(check, instance.address, port, _gateway_dialer(self._gateway_container))
+        return await self._probe_socket_table(instance, check, port)
 
-    async def _asked(self, check: HealthCheck, host: str, port: int) -> ProbeResult:
+    async def _probe_directly(self, check: HealthCheck, host: str, port: int) -> ProbeResult:
         if check.type != "grpc":
             return await probe_port(check, host, port)
-        grpc_health = await asyncio.to_thread(import_module, "iarnet.providers.grpc_health")
-        found: ProbeResult = await grpc_health.probe_grpc(check, host, port)
-        return found
+        probe_grpc = await asyncio.to_thread(_load_grpc_probe)
+        return await probe_grpc(check, host, port)
 
-    async def _command(self, instance: Instance, check: HealthCheck) -> ProbeResult:
-        shown = " ".join(check.command)
+    async def _probe_command(self, instance: Instance, check: HealthCheck) -> ProbeResult:
+        command_line = " ".join(check.command)
         try:
             async with asyncio.timeout(check.timeout_s):
                 code, output = await self._run(instance, check.command)
         except TimeoutError:
-            return ProbeResult(ready=False, detail=f"{shown}: no end within {check.timeout_s:g} s")
-        said = f": {output.strip()[-_SHOWN:]}" if output.strip() else ""
-        return ProbeResult(ready=code == 0, detail=f"{shown}: exit code {code}{said}")
+            return ProbeResult(ready=False, detail=f"{command_line}: timed out after {check.timeout_s:g} s")
+        suffix = f": {output.strip()[-_OUTPUT_TAIL_CHARS:]}" if output.strip() else ""
+        return ProbeResult(ready=code == 0, detail=f"{command_line}: exit code {code}{suffix}")
 
-    async def _listening(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
-        """What is left for an engine whose containers can't be reached: whether something listens on the port."""
-        code, output = await self._run(instance, _SHOW_TABLES)
-        if code in NO_SUCH_PROGRAM:
+    async def _probe_socket_table(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
+        """Check only that the port is listening: the fallback for containers that can't be reached."""
+        code, output = await self._run(instance, _CAT_TABLES)
+        if code in COMMAND_NOT_FOUND_CODES:
             return ProbeResult(
                 ready=False,
-                detail=f"port {port} can't be checked: {self._engine.connection.url} is remote, the port is not "
-                "published, and the image has no `cat` to look from inside; publish it or give a command check",
+                detail=f"can't check port {port}: {self._engine.connection.url} is remote, the port is not "
+                "published and the image has no `cat`; publish the port or use a command check",
             )
-        what = (
-            f"port {port}, seen from inside the container (not requested: a {check.type} check over a remote engine)"
-        )
-        listens = Listener(port=port) in listeners(output)
-        return ProbeResult(ready=listens, detail=f"{what}: {'listening' if listens else 'nothing listens'}")
+        target = f"port {port}, checked inside the container (no {check.type} request on a remote engine)"
+        is_listening = ListeningSocket(port=port) in parse_listeners(output)
+        return ProbeResult(ready=is_listening, detail=f"{target}: {'listening' if is_listening else 'not listening'}")
 
     async def _run(self, instance: Instance, command: Sequence[str]) -> tuple[int, str]:
         try:
-            done = await ended(await execute(self._engine, instance.id, command))
+            result = await collect_exec_result(await open_exec_session(self._engine, instance.id, command))
         except ProviderUnavailable:
             raise
         except IarnetError as e:
             return 1, e.message
-        return done.exit_code, done.output
+        return result.exit_code, result.output
 
 
-def listeners(table: str) -> tuple[Listener, ...]:
-    """The listening sockets in the text of `/proc/net/tcp` and `tcp6` (see proc(5))."""
+def _load_grpc_probe() -> Callable[[HealthCheck, str, int], Awaitable[ProbeResult]]:
+    """Import the gRPC probe on first use. The import is slow, so call this off the event loop."""
+    from iarnet.providers.grpc_health import probe_grpc
+
+    return probe_grpc
+
+
+def parse_listeners(table: str) -> tuple[ListeningSocket, ...]:
+    """Parse the listening sockets from the text of `/proc/net/tcp` and `/proc/net/tcp6` (see proc(5))."""
     rows = [line.split() for line in table.splitlines()]
-    places = {r[1] for r in rows if len(r) > 3 and r[3] == _LISTENING}
-    return tuple(_listener(*place.split(":")) for place in sorted(places))
+    addresses = {r[1] for r in rows if len(r) > 3 and r[3] == _TCP_LISTEN_STATE}
+    return tuple(_parse_listener(*entry.split(":")) for entry in sorted(addresses))
 
 
-def _listener(address: str, port: str) -> Listener:
-    """`address` in hexadecimal, as words of four bytes that the machine has in its own order."""
+def _parse_listener(address: str, port: str) -> ListeningSocket:
+    """Parse a hexadecimal address, which consists of 4-byte words in host byte order, and port."""
     words = [bytes.fromhex(address[at : at + 8]) for at in range(0, len(address), 8)]
-    found = ip_address(b"".join(word[::-1] if sys.byteorder == "little" else word for word in words))
-    mapped = found.ipv4_mapped if isinstance(found, IPv6Address) else None
-    return Listener(port=int(port, 16), loopback=(mapped or found).is_loopback)
+    parsed = ip_address(b"".join(word[::-1] if sys.byteorder == "little" else word for word in words))
+    mapped = parsed.ipv4_mapped if isinstance(parsed, IPv6Address) else None
+    return ListeningSocket(port=int(port, 16), loopback=(mapped or parsed).is_loopback)
 
 
-def _seen_from_here(pid: int, address: str) -> str | None:
-    """The sockets of a process, if it is one of this machine's and `address` is its own. Reads `/proc` (proc(5)).
+def _read_host_socket_tables(pid: int, address: str) -> str | None:
+    """Read a local process's socket tables from `/proc`, or return None unless it has `address`.
 
-    An engine in a virtual machine numbers the processes there: the number may be somebody else's here.
+    An engine in a virtual machine reports that machine's process IDs, which may belong to unrelated processes here.
     """
     net = Path(f"/proc/{pid}/net")
     try:
@@ -145,21 +153,22 @@ def _seen_from_here(pid: int, address: str) -> str | None:
         return None
 
 
-def through(tunnel: SshTunnel, patience_s: float) -> Dial:
-    """Connections that the engine's own host makes, over the SSH connection that is open already.
+def _ssh_dialer(tunnel: SshTunnel, refusal_timeout_s: float) -> Dialer:
+    """Return a dialer that connects from the engine's host over the open SSH connection.
 
-    `ssh -W` says when a connection is refused, not when it is made: no refusal within `patience_s` counts as made.
+    `ssh -W` reports a refused connection but not a successful one, so no refusal within `refusal_timeout_s` counts as
+    success.
     """
 
     @asynccontextmanager
-    async def dial(host: str, port: int) -> AsyncIterator[Pair]:
+    async def dial(host: str, port: int) -> AsyncIterator[StreamPair]:
         pipe = asyncio.subprocess.PIPE
         command = tunnel.dial_command(host, port)
         process = await asyncio.create_subprocess_exec(*command, stdin=pipe, stdout=pipe, stderr=pipe)
         assert process.stdout is not None
         assert process.stdin is not None
         try:
-            await _not_refused(process, patience_s)
+            await _raise_if_refused(process, refusal_timeout_s)
             yield process.stdout, process.stdin
         finally:
             with suppress(ProcessLookupError):
@@ -169,37 +178,40 @@ def through(tunnel: SshTunnel, patience_s: float) -> Dial:
     return dial
 
 
-def beside(companion: Companion) -> Dial:
-    """Connections that it makes. They raise `NotFound` or `Conflict` when it does not run."""
+def _gateway_dialer(gateway_container: GatewayContainer) -> Dialer:
+    """Return a dialer that connects from the gateway container.
+
+    Dialing raises `NotFound` or `Conflict` if the container is not running.
+    """
 
     @asynccontextmanager
-    async def dial(host: str, port: int) -> AsyncIterator[Pair]:
-        channel, reader = await companion.connect(f"{host}:{port}"), asyncio.StreamReader()
-        feeding = asyncio.create_task(_feed(reader, channel))
+    async def dial(host: str, port: int) -> AsyncIterator[StreamPair]:
+        stream, reader = await gateway_container.connect(f"{host}:{port}"), asyncio.StreamReader()
+        feeder = asyncio.create_task(_feed(reader, stream))
         try:
-            yield reader, channel.writer
+            yield reader, stream.writer
         finally:
-            feeding.cancel()
-            channel.close()
+            feeder.cancel()
+            stream.close()
 
     return dial
 
 
-async def _feed(reader: asyncio.StreamReader, channel: Channel) -> None:
-    while data := await channel.read():
+async def _feed(reader: asyncio.StreamReader, stream: ExecStream) -> None:
+    while data := await stream.read():
         reader.feed_data(data)
     reader.feed_eof()
 
 
-async def _not_refused(process: asyncio.subprocess.Process, patience_s: float) -> None:
+async def _raise_if_refused(process: asyncio.subprocess.Process, refusal_timeout_s: float) -> None:
     with suppress(TimeoutError):
-        async with asyncio.timeout(patience_s):
+        async with asyncio.timeout(refusal_timeout_s):
             await process.wait()
     if process.returncode is not None:
-        said = await process.stderr.read() if process.stderr else b""
-        raise ConnectionRefusedError(0, said.decode(errors="replace").strip().partition("\n")[0])
+        stderr = await process.stderr.read() if process.stderr else b""
+        raise ConnectionRefusedError(0, stderr.decode(errors="replace").strip().partition("\n")[0])
 
 
-def _why_not_running(instance: Instance) -> str:
-    how = "" if instance.exit_code is None else f": it {instance.end}"
-    return f"{instance.state}{how}{': ' + instance.message if instance.message else ''}"
+def _describe_state(instance: Instance) -> str:
+    exit_reason = "" if instance.exit_code is None else f": it {instance.exit_description}"
+    return f"{instance.state}{exit_reason}{': ' + instance.message if instance.message else ''}"

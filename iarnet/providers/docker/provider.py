@@ -1,4 +1,4 @@
-"""A Docker engine, here or elsewhere, as a provider."""
+"""The provider for a local or remote Docker engine."""
 
 import asyncio
 import time
@@ -6,6 +6,9 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 from weakref import WeakValueDictionary
 
+from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.errors import is_start_failure, parse_conflicting_port
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -18,55 +21,73 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck
-from iarnet.models.instance import Instance, InstanceSpec, Listener, LogLine, LogQuery, ProbeResult
+from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import Belonging
+from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
-from iarnet.observability.tracing import traced
+from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.docker import events, exec, logs
-from iarnet.providers.docker.client import Engine, or_none
-from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.engine_info import check
-from iarnet.providers.docker.errors import cannot_run, taken_port
-from iarnet.providers.docker.fencing import Epochs
-from iarnet.providers.docker.files import Files
-from iarnet.providers.docker.gateway_container import Base, Companion
-from iarnet.providers.docker.images import EngineImages, Images
-from iarnet.providers.docker.inventory import Owned, called, is_instance
-from iarnet.providers.docker.names import Names
-from iarnet.providers.docker.network import Networks
-from iarnet.providers.docker.ports import Ports
-from iarnet.providers.docker.probe import Prober
-from iarnet.providers.docker.spec import APP, NAME, OWNER, SPEC, container, instance, led
-from iarnet.providers.docker.stop import Stopper
-from iarnet.providers.docker.usage_sampler import Meters
-from iarnet.providers.docker.volumes import Volumes
+from iarnet.providers.docker.engine_info import check_engine
+from iarnet.providers.docker.fencing import EpochFence
+from iarnet.providers.docker.files import FileCopier
+from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
+from iarnet.providers.docker.images import ImageFetcher
+from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
+from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.network import DockerNetworks
+from iarnet.providers.docker.ports import HostPortChecker
+from iarnet.providers.docker.probe import ContainerProber
+from iarnet.providers.docker.spec import (
+    APP_LABEL,
+    NAME_LABEL,
+    OWNER_LABEL,
+    SPEC_LABEL,
+    container_config,
+    parse_instance,
+    rewrite_fixed_addresses,
+)
+from iarnet.providers.docker.stop import ContainerStopper
+from iarnet.providers.docker.usage_sampler import UsageSampler
+from iarnet.providers.docker.volumes import DockerVolumes
 from iarnet.runtime import fault_injection
 
 _THREADS_PER_START = 4
-_WAITING_THREADS = 32
-_REMOVAL_S = 60
-_RACE_S = 10.0
+_SLOW_THREADS = 32
+_REMOVAL_TIMEOUT_S = 60
+_RACE_TIMEOUT_S = 10.0
 _RACE_POLL_S = 0.05
-_BEYOND_STARTING = ("removing", "dead")
+_UNSTARTABLE_STATES = ("removing", "dead")
 
 
-@traced("docker", "ensure_image", "deploy", "_make", "_start", "network", "remove", "release", "restart")
+@trace_methods(
+    "docker", "ensure_image", "deploy", "_create", "_start", "ensure_network", "remove", "release", "restart"
+)
 class DockerProvider:
-    """Every object it makes carries the label `iarnet.owner={owner}`; an object without it is never touched.
+    """Runs instances as containers on one Docker engine.
 
-    `concurrency` bounds the containers that are started at once (more than 4 made a local engine slower),
-    `publish_address` is where host ports are published, `gateway` says whether one runs on this machine, and
-    `companion` what one that runs there is made from. The calls of one node on one engine are serialised by name
-    here; an engine has one home node (DESIGN §6, fencing `node`).
+    Every object that it creates has the label `iarnet.owner={owner}`; objects without it are never modified.
+    Operations on one name are serialized in this process, which is sufficient because an engine has a single owning
+    node.
+
+    Args:
+        info: The provider's description; `check_health` updates it.
+        connection: Connection to the engine.
+        owner: The installation whose instances this provider runs.
+        secrets: Resolves the secrets in environment variables and files.
+        network_pool: CIDR range for application subnets.
+        publish_address: Host address on which ports are published.
+        concurrency: Maximum number of concurrent container starts. More than 4 made a local engine slower.
+        gateway: Whether a gateway runs on this machine.
+        gateway_image: Base image of a gateway container on the engine; None disables it.
+        clock: Returns the Unix time in seconds.
     """
 
     def __init__(
         self,
         info: ProviderInfo,
-        connection: Connection,
+        connection: EngineConnection,
         *,
         owner: str,
         secrets: SecretReader,
@@ -74,190 +95,220 @@ class DockerProvider:
         publish_address: str = "0.0.0.0",
         concurrency: int = 4,
         gateway: bool = False,
-        companion: Base | None = None,
+        gateway_image: GatewayImage | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
         self._owner = owner
-        self._names = Names(owner)
+        self._names = DockerNames(owner)
         self._secrets = secrets
         self._publish_address = publish_address
         self._gateway = gateway
-        self._base = companion
+        self._gateway_image = gateway_image
         self._clock = clock
-        self._engine = Engine(connection, threads=concurrency * _THREADS_PER_START)
-        # Calls that mostly wait; among the others they would hold up what could go on.
-        self._patient = Engine(connection, threads=_WAITING_THREADS)
-        self._starts = asyncio.Semaphore(concurrency)
+        self._engine = EngineClient(connection, threads=concurrency * _THREADS_PER_START)
+        # A separate thread pool for long waits (stops, pulls, stats), so that they don't delay other calls.
+        self._slow_engine = EngineClient(connection, threads=_SLOW_THREADS)
+        self._start_slots = asyncio.Semaphore(concurrency)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
-        self._epochs = Epochs(self._engine, owner, info.id)
-        self._networks = Networks(self._engine, self._names, network_pool)
-        self._volumes = Volumes(self._engine, self._names)
-        self._files = Files(self._engine, secrets)
-        self._owned = Owned(self._engine, info.id)
-        self._ports = Ports(self._engine, publish_address)
-        self._images = Images(self._patient)
-        self._stopper = Stopper(self._patient, clock)
-        self.companion = self._companion()
-        """Beside its instances, whether it is there or not. None where none may be."""
-        self._prober = Prober(self._engine, self.companion)
-        self._meters = Meters(self._patient)
-        self.images = EngineImages(self._engine)
-        """The engine's images as a source for other providers."""
+        self._fence = EpochFence(self._engine, owner, info.id)
+        self._networks = DockerNetworks(self._engine, self._names, network_pool)
+        self._volumes = DockerVolumes(self._engine, self._names)
+        self._files = FileCopier(self._engine, secrets)
+        self._inventory = ResourceInventory(self._engine, info.id)
+        self._ports = HostPortChecker(self._engine, publish_address)
+        self._images = ImageFetcher(self._slow_engine)
+        self._stopper = ContainerStopper(self._slow_engine, clock)
+        self.gateway_container = self._new_gateway_container()
+        """The engine's gateway container, which may not exist yet; None if it is disabled."""
+        self._prober = ContainerProber(self._engine, self.gateway_container)
+        self._sampler = UsageSampler(self._slow_engine)
 
     async def capacity(self) -> Capacity:
-        return await self._meters.capacity()
+        """Measure the engine's host, or the sum of all containers for a remote engine."""
+        return await self._sampler.capacity()
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
         await self._images.ensure(image, source)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
-        self._refuse_impossible(spec)
+        """Adopt the instance's container, or create and start it with its network and volumes."""
+        self._validate_spec(spec)
         async with self._lock(spec.name):
-            await self._epochs.admit(spec.app, spec.epoch)
-            return await self._adopt(spec) or await self._make(spec)
+            await self._fence.admit(spec.app, spec.epoch)
+            return await self._adopt(spec) or await self._create(spec)
 
-    async def network(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
+    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+        """Return the application's bridge network, creating it from the pool if necessary."""
         async with self._lock(f"network of {app}"):
-            network = await self._networks.ensure(app, slot, room)
-            fault_injection.reached("network.made")
+            network = await self._networks.ensure(app, address_index, network_size)
+            fault_injection.crash_if_armed("network.created")
             return network
 
     async def remove(self, name: str, epoch: int) -> None:
+        """Stop and remove the instance's container and its anonymous volumes."""
         async with self._lock(name):
-            found = await self._container(name)
+            found = await self._inspect_container(name)
             if found is None:
                 return
-            await self._epochs.admit(self._labels(name, found)[APP], epoch)
+            await self._fence.admit(self._require_managed_labels(name, found)[APP_LABEL], epoch)
             await self._stopper.stop(found)
-            fault_injection.reached("container.stopped")
-            await self._discard(found["Id"])
+            fault_injection.crash_if_armed("container.stopped")
+            await self._remove_container(found["Id"])
 
-    async def owned(self, owner: str) -> list[Belonging]:
-        return await self._owned.of(owner)
+    async def list_managed(self, owner: str) -> list[ManagedResource]:
+        """List the containers, networks and volumes that have the owner's label."""
+        return await self._inventory.list_resources(owner)
 
-    async def discard(self, belonging: Belonging, epoch: int) -> None:
-        # Under the lock of whoever makes such a thing and has been admitted before: one of the two is refused.
-        async with self._lock(belonging.name if belonging.kind == "instance" else f"network of {belonging.app}"):
-            if belonging.app:
-                await self._epochs.admit(belonging.app, epoch)
-            if belonging.kind == "network":
-                await self._owned.remove_network(belonging.id, self._owner)
-                self._epochs.forget(belonging.app, epoch)
-            elif belonging.kind == "volume":
-                await self._owned.remove_volume(belonging.id, self._owner)
-            elif found := await self._owned.container(belonging.id, self._owner):
+    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+        """Remove one container, network or volume by ID, after checking its owner label again."""
+        # Take the lock that creation takes, so that the epoch check rejects one of two competing changes.
+        async with self._lock(resource.name if resource.kind == "instance" else f"network of {resource.app}"):
+            if resource.app:
+                await self._fence.admit(resource.app, epoch)
+            if resource.kind == "network":
+                await self._inventory.remove_network(resource.id, self._owner)
+                self._fence.reset(resource.app, epoch)
+            elif resource.kind == "volume":
+                await self._inventory.remove_volume(resource.id, self._owner)
+            elif found := await self._inventory.inspect_container(resource.id, self._owner):
                 await self._stopper.stop(found)
-                await self._discard(belonging.id)
+                await self._remove_container(resource.id)
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
-        await self._epochs.admit(app, epoch)
+        """Remove the application's networks and the given volumes, and drop its epoch."""
+        await self._fence.admit(app, epoch)
         async with self._lock(f"network of {app}"):
             await self._networks.remove(app)
-        fault_injection.reached("network.removed")
+        fault_injection.crash_if_armed("network.removed")
         for volume in volumes:
             await self._volumes.remove(app, volume)
-            fault_injection.reached("volume.removed")
-        self._epochs.forget(app, epoch)
+            fault_injection.crash_if_armed("volume.removed")
+        self._fence.reset(app, epoch)
 
     async def restart(self, name: str) -> Instance:
+        """Stop the instance's container and start it again."""
         async with self._lock(name):
-            found = await self._found(name)
+            found = await self._require_container(name)
             await self._stopper.stop(found)
-            async with self._starts:
+            async with self._start_slots:
                 await self._engine.call(lambda c: c.start(found["Id"]))
-            return instance(await self._found(name), self.info.id)
+            return parse_instance(await self._require_container(name), self.info.id)
 
     async def inspect(self, name: str) -> Instance | None:
-        found = await self._container(name)
-        return instance(found, self.info.id) if found and self._is_ours(found) else None
+        """Return the state of the instance's container, or None if it is missing or unmanaged."""
+        found = await self._inspect_container(name)
+        return parse_instance(found, self.info.id) if found and self._is_managed(found) else None
 
-    async def instances(self, owner: str, app: str | None = None) -> list[Instance]:
-        labels = [NAME, f"{OWNER}={owner}"] + ([f"{APP}={app}"] if app else [])
-        listed = await self._engine.ask(lambda c: c.containers(all=True, filters={"label": labels}))
-        placed = [each for each in listed if is_instance(each["Labels"], called(each), Names(owner))]
-        found = await asyncio.gather(*(self._engine.container(each["Id"]) for each in placed))
-        return [instance(each, self.info.id) for each in found if each is not None]
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List the owner's instance containers, except misnamed ones."""
+        labels = [NAME_LABEL, f"{OWNER_LABEL}={owner}"] + ([f"{APP_LABEL}={app}"] if app else [])
+        listed = await self._engine.query(lambda c: c.containers(all=True, filters={"label": labels}))
+        named_correctly = [
+            each
+            for each in listed
+            if is_instance_container(each["Labels"], container_names(each), DockerNames(owner))
+        ]
+        found = await asyncio.gather(*(self._engine.inspect_container(each["Id"]) for each in named_correctly))
+        return [parse_instance(each, self.info.id) for each in found if each is not None]
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
-        return await self._prober.probe(instance(await self._found(name), self.info.id), check)
+        """Run a health check once, by the most direct path to the container."""
+        return await self._prober.probe(parse_instance(await self._require_container(name), self.info.id), check)
 
-    async def listening(self, name: str) -> tuple[Listener, ...] | None:
-        found = await self._found(name)
-        return await self._prober.listening(instance(found, self.info.id), found["State"]["Pid"])
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the container's listening TCP sockets from its `/proc/net` tables, or None."""
+        found = await self._require_container(name)
+        return await self._prober.list_listeners(parse_instance(found, self.info.id), found["State"]["Pid"])
 
     async def execute(
-        self, name: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-    ) -> exec.Command:
-        id = (await self._found(name))["Id"]
-        return await exec.execute(self._engine, id, command, reads=reads, terminal=terminal)
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> exec.DockerExecSession:
+        """Start a command in the instance's container, as `docker exec` does."""
+        id = (await self._require_container(name))["Id"]
+        return await exec.open_exec_session(self._engine, id, command, stdin=stdin, tty=tty)
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
-        found = await self._found(name)
-        terminal = bool(found["Config"].get("Tty"))
-        async for line in logs.logs(self._engine, found["Id"], name, query, terminal=terminal):
+        """Stream the container's log, as `docker logs` does."""
+        found = await self._require_container(name)
+        tty = bool(found["Config"].get("Tty"))
+        async for line in logs.stream_logs(self._engine, found["Id"], name, query, tty=tty):
             yield line
 
     async def usage(self, owner: str) -> list[UsageSample]:
-        return await self._meters.usage(owner)
+        """Sample the CPU, memory and network usage of the owner's running containers."""
+        return await self._sampler.usage(owner)
 
     def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
-        return events.events(self._engine, self.info.id, owner)
+        """Stream the engine's container events for the owner's instances."""
+        return events.stream_events(self._engine, self.info.id, owner)
 
-    async def host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
-        return await (self._ports.free if published else self._ports.free_inside)(port, protocol)
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        """Return whether the port is free. On a remote engine some conflicts are not detected."""
+        return await (self._ports.is_free if published else self._ports.is_free_privately)(port, protocol)
 
-    async def check(self) -> ProviderHealth:
-        health, known = await check(self._engine, gateway=self._gateway, companion=self._base)
-        self.info = self.info.model_copy(update=known)
+    async def check_health(self) -> ProviderHealth:
+        """Ping the engine, and update `info` with its architecture and capabilities."""
+        health, detected = await check_engine(self._engine, gateway=self._gateway, gateway_image=self._gateway_image)
+        self.info = self.info.model_copy(update=detected)
         return health
 
-    async def prepare_companion(self, source: ImageSource) -> None:
-        """See to it that it can be made there. Raises `ImageUnavailable`, `ProviderError`."""
-        if self._base:
-            await self._images.ensure(self._base.image, source)
+    async def ensure_gateway_image(self, source: ImageSource) -> None:
+        """Fetch the gateway container's base image. Raises `ImageUnavailable` or `ProviderError`."""
+        if self._gateway_image:
+            await self._images.ensure(self._gateway_image.image, source)
 
     async def aclose(self) -> None:
+        """Close the engine connection and its thread pools."""
         await self._engine.aclose()
-        await self._patient.aclose()
+        await self._slow_engine.aclose()
 
     async def _adopt(self, spec: InstanceSpec) -> Instance | None:
-        """None when there is nothing of this name, or nothing that can be started any more."""
-        found = await self._container(spec.name)
+        """Return the existing instance, started if necessary, or None if a new container is needed."""
+        found = await self._inspect_container(spec.name)
         if found is None:
             return None
-        given = self._labels(spec.name, found)
-        if given.get(SPEC) != spec.spec_hash:
+        labels = self._require_managed_labels(spec.name, found)
+        if labels.get(SPEC_LABEL) != spec.spec_hash:
             raise SpecMismatch(
-                f"{spec.name} exists with another specification ({given.get(SPEC)} instead of {spec.spec_hash})",
+                f"{spec.name} already exists with a different spec ({labels.get(SPEC_LABEL)} instead of "
+                f"{spec.spec_hash}).",
                 where=self.info.id,
                 component=spec.component,
-                hint="remove it first; a changed component gets a new revision and with it a new name",
+                hint="Remove it first. A changed component gets a new revision and therefore a new name.",
             )
-        there = instance(found, self.info.id)
-        if found["State"]["Running"] or spec.is_done_by(there):
-            return there
-        if found["State"]["Status"] in _BEYOND_STARTING:
-            await self._discard(found["Id"])
+        existing = parse_instance(found, self.info.id)
+        if found["State"]["Running"] or spec.is_completed_by(existing):
+            return existing
+        if found["State"]["Status"] in _UNSTARTABLE_STATES:
+            await self._remove_container(found["Id"])
             return None
         try:
             return await self._start(spec, found["Id"])
         except StaleEpoch:
             raise
         except IarnetError as error:
-            # Its network was removed while it was stopped, its engine died as it started it, or it never ran.
+            # Recreate it if its network was removed while it was stopped, the engine died while starting it, or it
+            # never ran.
             if not isinstance(error, NotFound) and found["State"]["Status"] != "created":
                 raise
-            await self._discard(found["Id"])
+            await self._remove_container(found["Id"])
             return None
 
-    async def _make(self, spec: InstanceSpec) -> Instance:
-        slots = sorted({0, *spec.gateway_hosts.values()})
-        addresses = {slot: (await self.network(spec.app, slot, spec.network_size)).address for slot in slots}
+    async def _create(self, spec: InstanceSpec) -> Instance:
+        indexes = sorted({0, *spec.gateway_hosts.values()})
+        addresses = {
+            address_index: (await self.ensure_network(spec.app, address_index, spec.network_size)).address
+            for address_index in indexes
+        }
         await self._volumes.ensure(spec)
-        fault_injection.reached("volume.made")
-        env = {name: led(value, spec.gateway_hosts, addresses) for name, value in (await self._env(spec)).items()}
-        body = container(
+        fault_injection.crash_if_armed("volume.created")
+        env = {
+            name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
+            for name, value in (await self._resolve_env(spec)).items()
+        }
+        body = container_config(
             spec,
             env,
             names=self._names,
@@ -266,118 +317,123 @@ class DockerProvider:
         )
         try:
             name = self._names.container(spec.name)
-            made = await self._engine.call(
+            created = await self._engine.call(
                 lambda c: c.create_container_from_config(body, name=name)  # type: ignore[no-untyped-call]
             )
         except Conflict:
-            return await self._adopt_when_made(spec)
-        fault_injection.reached("container.created")
+            return await self._adopt_after_race(spec)
+        fault_injection.crash_if_armed("container.created")
         try:
-            return await self._start(spec, made["Id"])
+            return await self._start(spec, created["Id"])
         except IarnetError:
-            await self._discard(made["Id"])
+            await self._remove_container(created["Id"])
             raise
 
-    async def _adopt_when_made(self, spec: InstanceSpec) -> Instance:
-        """Another process has the name; the engine shows its container a little later."""
+    async def _adopt_after_race(self, spec: InstanceSpec) -> Instance:
+        """Adopt a container that another process is creating: the engine reserves the name first."""
         try:
-            async with asyncio.timeout(_RACE_S):
-                while (adopted := await self._adopt(spec)) is None:  # noqa: ASYNC110 - the other is another process
+            async with asyncio.timeout(_RACE_TIMEOUT_S):
+                while (adopted := await self._adopt(spec)) is None:  # noqa: ASYNC110 - the creator is another process
                     await asyncio.sleep(_RACE_POLL_S)
                 return adopted
         except TimeoutError:
             raise ProviderError(
-                f"Another process is making {spec.name} and does not get on", where=self.info.id, hint="try again"
+                f"Timed out waiting for another process to create {spec.name}.",
+                where=self.info.id,
+                hint="Retry the deployment.",
             ) from None
 
     async def _start(self, spec: InstanceSpec, id: str) -> Instance:
-        async with self._starts:
-            await self._epochs.admit(spec.app, spec.epoch)
-            # Before each start: whoever made it may have died before it had its files.
-            await self._files.put(id, spec)
+        async with self._start_slots:
+            await self._fence.admit(spec.app, spec.epoch)
+            # Copy the files before every start: the process that created the container may have died before copying
+            # them.
+            await self._files.copy_into(id, spec)
             try:
                 await self._engine.call(lambda c: c.start(id))
             except IarnetError as e:
-                raise await self._why_not_started(spec, e) from e
-            fault_injection.reached("container.started")
-        return instance(await self._found(spec.name), self.info.id)
+                raise await self._explain_start_error(spec, e) from e
+            fault_injection.crash_if_armed("container.started")
+        return parse_instance(await self._require_container(spec.name), self.info.id)
 
-    async def _why_not_started(self, spec: InstanceSpec, error: IarnetError) -> IarnetError:
-        port = taken_port(error)
+    async def _explain_start_error(self, spec: InstanceSpec, error: IarnetError) -> IarnetError:
+        port = parse_conflicting_port(error)
         if port is not None:
-            return await self._port_taken(spec, port)
-        if cannot_run(error):
+            return await self._port_conflict_error(spec, port)
+        if is_start_failure(error):
             return InstanceFailed(
-                f"{spec.component} can't be started: {error.message}",
+                f"{spec.component} failed to start: {error.message}",
                 where=spec.name,
                 component=spec.component,
-                hint="check its start command and that the image has this program",
+                hint="Check the start command, and that the image contains the executable.",
             )
         return error
 
-    async def _port_taken(self, spec: InstanceSpec, port: int) -> PortTaken:
+    async def _port_conflict_error(self, spec: InstanceSpec, port: int) -> PortTaken:
         ports = [port] if port else [p.host_port for p in spec.ports if p.host_port]
         return PortTaken(
-            f"Host port {', '.join(map(str, ports))} is held by {await self._ports.holder(ports)}",
+            f"Host port {', '.join(map(str, ports))} is in use by {await self._ports.describe_user(ports)}.",
             where=self.info.id,
             component=spec.component,
-            hint=f"free it, or have another: --set {spec.component}.publish=auto",
+            hint=f"Free the port, or choose another one with `--set {spec.component}.publish=auto`.",
         )
 
-    async def _env(self, spec: InstanceSpec) -> dict[str, str]:
+    async def _resolve_env(self, spec: InstanceSpec) -> dict[str, str]:
         values = {env.name: await self._secrets.resolve(env) for env in spec.env}
         return {name: value for name, value in values.items() if value is not None}
 
-    async def _discard(self, id: str) -> None:
+    async def _remove_container(self, id: str) -> None:
         try:
             await or_none(self._engine.call(lambda c: c.remove_container(id, v=True, force=True)))
         except Conflict:
-            # Its removal is under way.
-            await or_none(self._patient.ask(lambda c: c.wait(id, timeout=_REMOVAL_S, condition="removed")))
+            # The removal is already in progress.
+            await or_none(
+                self._slow_engine.query(lambda c: c.wait(id, timeout=_REMOVAL_TIMEOUT_S, condition="removed"))
+            )
 
-    async def _container(self, name: str) -> dict[str, Any] | None:
-        return await self._engine.container(self._names.container(name))
+    async def _inspect_container(self, name: str) -> dict[str, Any] | None:
+        return await self._engine.inspect_container(self._names.container(name))
 
-    async def _found(self, name: str) -> dict[str, Any]:
-        found = await self._container(name)
-        if found is None or not self._is_ours(found):
-            raise NotFound(f"There is no instance {name} on {self.info.id}", where=self.info.id)
+    async def _require_container(self, name: str) -> dict[str, Any]:
+        found = await self._inspect_container(name)
+        if found is None or not self._is_managed(found):
+            raise NotFound(f"Instance {name} was not found on provider {self.info.id}.", where=self.info.id)
         return found
 
-    def _labels(self, name: str, found: dict[str, Any]) -> dict[str, str]:
-        if not self._is_ours(found):
+    def _require_managed_labels(self, name: str, found: dict[str, Any]) -> dict[str, str]:
+        if not self._is_managed(found):
             raise SpecMismatch(
-                f"A container {self._names.container(name)} exists that this node did not make",
+                f"Container {self._names.container(name)} already exists and is not managed by this node.",
                 where=self.info.id,
-                hint=f"remove or rename it (`docker rm {self._names.container(name)}`)",
+                hint=f"Rename it, or remove it with `docker rm {self._names.container(name)}`.",
             )
-        given: dict[str, str] = found["Config"]["Labels"]
-        return given
+        labels: dict[str, str] = found["Config"]["Labels"]
+        return labels
 
-    def _is_ours(self, found: dict[str, Any]) -> bool:
-        given = found["Config"]["Labels"] or {}
-        return given.get(OWNER) == self._owner and NAME in given
+    def _is_managed(self, found: dict[str, Any]) -> bool:
+        labels = found["Config"]["Labels"] or {}
+        return labels.get(OWNER_LABEL) == self._owner and NAME_LABEL in labels
 
-    def _refuse_impossible(self, spec: InstanceSpec) -> None:
+    def _validate_spec(self, spec: InstanceSpec) -> None:
         if spec.owner != self._owner:
             raise ProviderRefused(
-                f"{spec.name} belongs to {spec.owner}, and {self.info.id} runs what belongs to {self._owner}",
+                f"{spec.name} belongs to {spec.owner}, but provider {self.info.id} runs instances of {self._owner}.",
                 where=self.info.id,
-                hint="deploy it from the node that it belongs to",
+                hint="Deploy it from the node that owns it.",
             )
         if spec.resources.gpu_millis and not self.info.capabilities.gpu:
             raise ProviderRefused(
-                f"{spec.component} wants a GPU and {self.info.id} has none",
+                f"{spec.component} requires a GPU, but provider {self.info.id} has none.",
                 where=self.info.id,
                 component=spec.component,
-                hint="place it on a provider with a GPU",
+                hint="Deploy it to a provider with a GPU.",
             )
 
-    def _companion(self) -> Companion | None:
-        if self._base is None:
+    def _new_gateway_container(self) -> GatewayContainer | None:
+        if self._gateway_image is None:
             return None
-        name = self._names.companion(self.info.id)
-        return Companion(self._patient, self._images, self._base, owner=self._owner, name=name)
+        name = self._names.gateway_container(self.info.id)
+        return GatewayContainer(self._slow_engine, self._images, self._gateway_image, owner=self._owner, name=name)
 
     def _lock(self, name: str) -> asyncio.Lock:
         return self._locks.setdefault(name, asyncio.Lock())

@@ -1,44 +1,45 @@
-# Joins standard input and output with a socket. `connect` PATH or HOST:PORT: with who listens there, after a byte that
-# says so. `listen` PATH: with the first that connects to it; it ends the `listen` before. Either side ends it.
+# Relays stdin and stdout to a socket until either side closes.
+#   connect PATH|HOST:PORT   Connect, and write one byte to stdout to confirm the connection.
+#   listen PATH              Kill the previous listener on PATH, then accept one connection.
 use strict;
 use warnings;
 use IO::Select;
 use IO::Socket::INET;
 use IO::Socket::UNIX;
 
-my ($how, $where) = @ARGV;
-setpgrp;    # fails where it is a leader already, which is as good
+my ($mode, $address) = @ARGV;
+setpgrp;    # fails harmlessly if this process already leads its group
 my $socket =
-    $how eq 'listen' ? first($where)
-  : $where =~ m{^/}  ? IO::Socket::UNIX->new(Peer => $where)
-  :                    IO::Socket::INET->new(PeerAddr => $where);
-$socket or die "$where: $!\n";
-syswrite STDOUT, '+' if $how eq 'connect';
+    $mode eq 'listen' ? accept_one($address)
+  : $address =~ m{^/}  ? IO::Socket::UNIX->new(Peer => $address)
+  :                    IO::Socket::INET->new(PeerAddr => $address);
+$socket or die "$address: $!\n";
+syswrite STDOUT, '+' if $mode eq 'connect';
 defined(my $child = fork) or die "$!\n";
 $child ? copy($socket, \*STDOUT) : copy(\*STDIN, $socket);
 kill 'KILL', -getpgrp;
 
-sub first {
+sub accept_one {
     my ($path) = @_;
-    end_former("$path.pid");
+    kill_previous("$path.pid");
     unlink $path;
     my $listening = IO::Socket::UNIX->new(Local => $path, Listen => 1) or die "$path: $!\n";
     my @ready = IO::Select->new($listening, \*STDIN)->can_read;
-    exit 0 if grep { $_ == \*STDIN } @ready;    # nothing comes there before we have spoken, but its end
+    exit 0 if grep { $_ == \*STDIN } @ready;    # the peer never writes first, so this is end of file
     my $accepted = $listening->accept;
     unlink $path;
     return $accepted;
 }
 
-sub end_former {
-    my ($record) = @_;
-    my $pid = int(content($record) || 0);
-    kill 'KILL', -$pid if $pid > 1 && index(content("/proc/$pid/cmdline"), $where) >= 0;
-    open my $out, '>', $record or die "$record: $!\n";
+sub kill_previous {
+    my ($pid_file) = @_;
+    my $pid = int(read_file($pid_file) || 0);
+    kill 'KILL', -$pid if $pid > 1 && index(read_file("/proc/$pid/cmdline"), $address) >= 0;
+    open my $out, '>', $pid_file or die "$pid_file: $!\n";
     print $out $$;
 }
 
-sub content {
+sub read_file {
     my ($path) = @_;
     local $/;
     open my $in, '<', $path or return '';

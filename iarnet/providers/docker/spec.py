@@ -1,4 +1,4 @@
-"""An `InstanceSpec` as what the Docker engine wants, and what it says as an `Instance`. Pure."""
+"""Conversion of an `InstanceSpec` to a container configuration, and of container data to an `Instance`. Pure."""
 
 import math
 import re
@@ -6,23 +6,23 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
-from iarnet.models.container import Container, is_address
+from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
-from iarnet.providers.docker.names import Names
+from iarnet.providers.docker.names import DockerNames
 
-OWNER = "iarnet.owner"
-APP = "iarnet.app"
-NAME = "iarnet.name"
-COMPONENT = "iarnet.component"
-REVISION = "iarnet.revision"
-REPLICA = "iarnet.replica"
-EPOCH = "iarnet.epoch"
-SPEC = "iarnet.spec"
-PORTS = "iarnet.ports"
+OWNER_LABEL = "iarnet.owner"
+APP_LABEL = "iarnet.app"
+NAME_LABEL = "iarnet.name"
+COMPONENT_LABEL = "iarnet.component"
+REVISION_LABEL = "iarnet.revision"
+REPLICA_LABEL = "iarnet.replica"
+EPOCH_LABEL = "iarnet.epoch"
+SPEC_LABEL = "iarnet.spec"
+PORTS_LABEL = "iarnet.ports"
 
 _BURST_MILLIS = 1000
-_LOGS = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
-_EXIT_CODES = {126: "a program in it can't be executed", 127: "a program was not found in the image"}
+_LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
+_EXIT_CODES = {126: "command is not executable", 127: "command not found in the image"}
 _STATES: dict[str, InstanceState] = {
     "created": "created",
     "running": "running",
@@ -34,48 +34,54 @@ _STATES: dict[str, InstanceState] = {
 }
 
 
-def labels(spec: InstanceSpec) -> dict[str, str]:
+def instance_labels(spec: InstanceSpec) -> dict[str, str]:
+    """Return the container labels of an instance: the user's labels plus IARNet's, which take precedence."""
     return spec.container.labels | {
-        OWNER: spec.owner,
-        APP: spec.app,
-        NAME: spec.name,
-        COMPONENT: spec.component,
-        REVISION: str(spec.revision),
-        REPLICA: str(spec.replica),
-        EPOCH: str(spec.epoch),
-        SPEC: spec.spec_hash,
-        PORTS: ",".join(_key(p) for p in spec.ports),
+        OWNER_LABEL: spec.owner,
+        APP_LABEL: spec.app,
+        NAME_LABEL: spec.name,
+        COMPONENT_LABEL: spec.component,
+        REVISION_LABEL: str(spec.revision),
+        REPLICA_LABEL: str(spec.replica),
+        EPOCH_LABEL: str(spec.epoch),
+        SPEC_LABEL: spec.spec_hash,
+        PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
     }
 
 
-def led(value: str, hosts: Mapping[str, int], addresses: Mapping[int, str]) -> str:
-    """A setting, with the address that a neighbour has here in place of a fixed one that it had elsewhere."""
-    for host in filter(is_address, hosts):
+def rewrite_fixed_addresses(value: str, hosts: Mapping[str, int], addresses: Mapping[int, str]) -> str:
+    """Replace fixed IP addresses of other components in an environment variable's value with gateway addresses.
+
+    `hosts` maps a hostname or IP address to an address index, and `addresses` maps that index to the gateway's
+    address.
+    """
+    for host in filter(is_ipv4_address, hosts):
         value = re.sub(rf"(?<![0-9.]){re.escape(host)}(?![0-9]|\.[0-9])", addresses[hosts[host]], value)
     return value
 
 
 def volume_labels(owner: str, app: str, component: str) -> dict[str, str]:
-    return {OWNER: owner, APP: app, COMPONENT: component}
+    """Return the labels of a component's volume."""
+    return {OWNER_LABEL: owner, APP_LABEL: app, COMPONENT_LABEL: component}
 
 
-def container(
-    spec: InstanceSpec, env: dict[str, str], *, names: Names, addresses: Mapping[int, str], publish_address: str
+def container_config(
+    spec: InstanceSpec, env: dict[str, str], *, names: DockerNames, addresses: Mapping[int, str], publish_address: str
 ) -> dict[str, Any]:
-    """The body of `POST /containers/create`. What is not given stays the image's.
+    """Return the body of `POST /containers/create`. Unset options keep the image's defaults.
 
-    `addresses`: where the gateway is for the app, by slot.
+    `addresses` holds the application's gateway addresses by address index.
     """
     body: dict[str, Any] = {
         "Image": spec.image,
-        "Entrypoint": _listed(spec.entrypoint),
-        "Cmd": _listed(spec.command),
+        "Entrypoint": _optional_list(spec.entrypoint),
+        "Cmd": _optional_list(spec.command),
         "Env": [f"{name}={value}" for name, value in env.items()],
         "User": spec.user,
         "WorkingDir": spec.working_dir,
-        "ExposedPorts": {_key(p): {} for p in spec.ports},
-        "Labels": labels(spec),
-        **_program(spec.container),
+        "ExposedPorts": {_port_key(p): {} for p in spec.ports},
+        "Labels": instance_labels(spec),
+        **_process_options(spec.container),
         "HostConfig": _host_config(spec, names, addresses, publish_address),
     }
     if spec.container.network == "app":
@@ -84,33 +90,34 @@ def container(
     return {key: value for key, value in body.items() if value is not None}
 
 
-def instance(container: dict[str, Any], provider_id: str) -> Instance:
-    """`container`: the engine's answer to `inspect`, of a container that carries our labels."""
-    given = container["Config"]["Labels"]
+def parse_instance(container: dict[str, Any], provider_id: str) -> Instance:
+    """Convert the `docker inspect` data of a managed container to an `Instance`."""
+    container_labels = container["Config"]["Labels"]
     state = container["State"]
-    known = state_of(state["Status"])
-    ended = known in ("exited", "removed")
+    instance_state = parse_state(state["Status"])
+    ended = instance_state in ("exited", "removed")
     return Instance(
-        **_identity(given, provider_id),
+        **_identity(container_labels, provider_id),
         id=container["Id"],
-        state=known,
+        state=instance_state,
         image=container["Config"]["Image"],
         address=_address(container),
-        ports=_ports(given.get(PORTS, ""), container["HostConfig"].get("PortBindings") or {}),
+        ports=_ports(container_labels.get(PORTS_LABEL, ""), container["HostConfig"].get("PortBindings") or {}),
         exit_code=state["ExitCode"] if ended else None,
         oom_killed=state["OOMKilled"],
-        started_at=_time(state["StartedAt"]),
-        finished_at=_time(state["FinishedAt"]) if ended else None,
+        started_at=_parse_time(state["StartedAt"]),
+        finished_at=_parse_time(state["FinishedAt"]) if ended else None,
         message=_message(state),
     )
 
 
-def state_of(status: str) -> InstanceState:
+def parse_state(status: str) -> InstanceState:
+    """Map a Docker container status to an instance state; an unknown status maps to `lost`."""
     return _STATES.get(status, "lost")
 
 
-def gone(attributes: dict[str, str], provider_id: str, *, id: str, state: InstanceState) -> Instance:
-    """What an event says of a container that can't be inspected any more."""
+def instance_from_labels(attributes: dict[str, str], provider_id: str, *, id: str, state: InstanceState) -> Instance:
+    """Build an `Instance` from labels or event attributes alone, without inspecting the container."""
     code = attributes.get("exitCode")
     return Instance(
         **_identity(attributes, provider_id),
@@ -122,13 +129,15 @@ def gone(attributes: dict[str, str], provider_id: str, *, id: str, state: Instan
 
 
 def _host_config(
-    spec: InstanceSpec, names: Names, addresses: Mapping[int, str], publish_address: str
+    spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str], publish_address: str
 ) -> dict[str, Any]:
     memory = spec.resources.memory_bytes
     return {
-        **_surroundings(spec, names, addresses),
+        **_network_options(spec, names, addresses),
         "PortBindings": {
-            _key(p): [{"HostIp": publish_address, "HostPort": str(p.host_port)}] for p in spec.ports if p.host_port
+            _port_key(p): [{"HostIp": publish_address, "HostPort": str(p.host_port)}]
+            for p in spec.ports
+            if p.host_port
         },
         "Mounts": [
             {
@@ -139,38 +148,42 @@ def _host_config(
             }
             for v in spec.volumes
         ]
-        + [{"Type": "volume", "Target": folder} for folder in covered_folders(spec)],
+        + [{"Type": "volume", "Target": directory} for directory in volume_backed_directories(spec)],
         "CapDrop": ["ALL"],
         "CapAdd": list(spec.capabilities),
         "SecurityOpt": ["no-new-privileges"],
-        **_inside(spec.container),
+        **_runtime_options(spec.container),
         "Memory": memory,
-        # As much memory and swap together as memory alone: no swap.
+        # The limit for memory plus swap equals the memory limit, which disables swap.
         "MemorySwap": memory,
-        # What was asked for is its share when the machine is busy; when it is idle, it may use a whole core. A hard
-        # limit of the usual quarter made a database start in 4.5 s instead of 1.8.
+        # The request is the container's share under contention; on an idle host it may burst to a full core. With a
+        # hard limit at the default quarter core, a database took 4.5 s to start instead of 1.8 s.
         "CpuShares": max(2, spec.resources.cpu_millis * 1024 // 1000),
         "NanoCpus": max(_BURST_MILLIS, spec.resources.cpu_millis) * 1_000_000,
-        "DeviceRequests": _gpus(spec.resources.gpu_millis),
+        "DeviceRequests": _gpu_requests(spec.resources.gpu_millis),
         "RestartPolicy": {"Name": "no"},
-        "LogConfig": _LOGS,
+        "LogConfig": _LOG_CONFIG,
     }
 
 
-def covered_folders(spec: InstanceSpec) -> tuple[str, ...]:
-    """The folders of its files that nothing can be put into before it starts, as they can't be written or aren't
-    there yet: each needs a volume of its own, which begins with what the image has there."""
+def volume_backed_directories(spec: InstanceSpec) -> tuple[str, ...]:
+    """Return the directories of the spec's files that need an anonymous volume.
+
+    Files can't be copied into a read-only file system or a tmpfs before the container starts. The volume is
+    initialized with the image's content at that path.
+    """
     options = spec.container
-    folders = dict.fromkeys(file.path.rpartition("/")[0] for file in spec.files)
-    hidden = [each.rstrip("/") for each in options.tmpfs]
+    directories = dict.fromkeys(file.path.rpartition("/")[0] for file in spec.files)
+    tmpfs_paths = [each.rstrip("/") for each in options.tmpfs]
     return tuple(
-        folder
-        for folder in folders
-        if folder and (options.read_only or any(folder == each or folder.startswith(f"{each}/") for each in hidden))
+        directory
+        for directory in directories
+        if directory
+        and (options.read_only or any(directory == each or directory.startswith(f"{each}/") for each in tmpfs_paths))
     )
 
 
-def _program(options: Container) -> dict[str, Any]:
+def _process_options(options: ContainerOptions) -> dict[str, Any]:
     return {
         "Hostname": options.hostname,
         "Domainname": options.domain,
@@ -181,21 +194,23 @@ def _program(options: Container) -> dict[str, Any]:
     }
 
 
-def _surroundings(spec: InstanceSpec, names: Names, addresses: Mapping[int, str]) -> dict[str, Any]:
+def _network_options(spec: InstanceSpec, names: DockerNames, addresses: Mapping[int, str]) -> dict[str, Any]:
     options = spec.container
     if options.network == "none":
         return {"NetworkMode": "none"}
-    neighbours = {name: addresses[slot] for name, slot in spec.gateway_hosts.items() if not is_address(name)}
+    gateway_hosts = {
+        name: addresses[index] for name, index in spec.gateway_hosts.items() if not is_ipv4_address(name)
+    }
     return {
         "NetworkMode": names.network(spec.app),
-        "ExtraHosts": [f"{name}:{address}" for name, address in (options.extra_hosts | neighbours).items()],
+        "ExtraHosts": [f"{name}:{address}" for name, address in (options.extra_hosts | gateway_hosts).items()],
         "Dns": list(options.dns),
         "DnsSearch": list(options.dns_search),
         "DnsOptions": list(options.dns_options),
     }
 
 
-def _inside(options: Container) -> dict[str, Any]:
+def _runtime_options(options: ContainerOptions) -> dict[str, Any]:
     return {
         "Init": options.init,
         "ReadonlyRootfs": options.read_only,
@@ -210,20 +225,20 @@ def _inside(options: Container) -> dict[str, Any]:
     }
 
 
-def _gpus(millis: int) -> list[dict[str, Any]]:
+def _gpu_requests(millis: int) -> list[dict[str, Any]]:
     count = -(-millis // 1000)
     return [{"Driver": "nvidia", "Count": count, "Capabilities": [["gpu"]]}] if count else []
 
 
-def _identity(given: dict[str, str], provider_id: str) -> dict[str, Any]:
+def _identity(container_labels: dict[str, str], provider_id: str) -> dict[str, Any]:
     return {
-        "name": given[NAME],
-        "app": given[APP],
-        "component": given[COMPONENT],
-        "replica": int(given[REPLICA]),
-        "revision": int(given[REVISION]),
-        "epoch": int(given[EPOCH]),
-        "spec_hash": given[SPEC],
+        "name": container_labels[NAME_LABEL],
+        "app": container_labels[APP_LABEL],
+        "component": container_labels[COMPONENT_LABEL],
+        "replica": int(container_labels[REPLICA_LABEL]),
+        "revision": int(container_labels[REVISION_LABEL]),
+        "epoch": int(container_labels[EPOCH_LABEL]),
+        "spec_hash": container_labels[SPEC_LABEL],
         "provider_id": provider_id,
     }
 
@@ -242,7 +257,7 @@ def _address(container: dict[str, Any]) -> str | None:
 
 
 def _ports(listed: str, bindings: dict[str, list[dict[str, str]] | None]) -> tuple[PortBinding, ...]:
-    """In the order of the spec, which the engine itself does not keep."""
+    """Return the port bindings in the spec's order, which is kept in a label because the engine loses it."""
     return tuple(_port(key, bindings.get(key) or []) for key in listed.split(",") if key)
 
 
@@ -252,14 +267,14 @@ def _port(key: str, bindings: list[dict[str, str]]) -> PortBinding:
     return PortBinding.model_validate({"port": int(port), "protocol": protocol, "host_port": host_port})
 
 
-def _key(port: PortBinding) -> str:
+def _port_key(port: PortBinding) -> str:
     return f"{port.port}/{port.protocol}"
 
 
-def _listed(words: tuple[str, ...] | None) -> list[str] | None:
-    return None if words is None else list(words)
+def _optional_list(arguments: tuple[str, ...] | None) -> list[str] | None:
+    return None if arguments is None else list(arguments)
 
 
-def _time(text: str) -> datetime | None:
-    # The engine's zero time means never.
+def _parse_time(text: str) -> datetime | None:
+    # The engine uses the zero time for "never".
     return None if text.startswith("0001-") else datetime.fromisoformat(text)

@@ -1,4 +1,4 @@
-"""Ending the program of a container."""
+"""Graceful stopping of containers."""
 
 import asyncio
 from collections.abc import Callable
@@ -6,44 +6,46 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
+from iarnet.docker_engine.client import EngineClient, or_none
 from iarnet.errors import Conflict
-from iarnet.models.container import STOP_S
-from iarnet.providers.docker.client import Engine, or_none
+from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
 
-_YOUNG_S = 1.0
+_STARTUP_WINDOW_S = 1.0
 
 
-class Stopper:
-    """`now`: seconds since 1970."""
+class ContainerStopper:
+    """Stops containers gracefully. `now` returns the Unix time in seconds."""
 
-    def __init__(self, engine: Engine, now: Callable[[], float]) -> None:
+    def __init__(self, engine: EngineClient, now: Callable[[], float]) -> None:
         self._engine = engine
         self._now = now
 
     async def stop(self, container: dict[str, Any]) -> None:
-        """The signal that it wants (SIGTERM), after its time (10 s) SIGKILL; returns when it has ended. Nothing
-        running there is fine."""
-        id = container["Id"]
-        if self._is_young(container):
-            await self._ask_to_end(id, container["Config"].get("StopSignal") or "SIGTERM")
-        patience = container["Config"].get("StopTimeout")
-        patience = int(STOP_S) if patience is None else patience
-        await or_none(self._engine.call(lambda c: c.stop(id, timeout=patience)))
+        """Send the container's stop signal, then SIGKILL after its grace period, and wait until it exits.
 
-    async def _ask_to_end(self, id: str, sign: str) -> None:
-        """The signal once before the real stop.
-
-        The kernel drops a signal to the first process of a container until that process has said how it takes it. One
-        in a hundred containers that were stopped right after their start missed it and took the whole 10 s.
+        The defaults are SIGTERM and 10 s. A stopped or missing container is not an error.
         """
-        with suppress(Conflict):  # it has ended meanwhile
-            await or_none(self._engine.call(lambda c: c.kill(id, sign)))
-        with suppress(TimeoutError):
-            async with asyncio.timeout(_YOUNG_S):
-                await or_none(self._engine.ask(lambda c: c.wait(id, timeout=int(STOP_S))))
+        id = container["Id"]
+        if self._has_just_started(container):
+            await self._signal_early(id, container["Config"].get("StopSignal") or "SIGTERM")
+        grace_period_s = container["Config"].get("StopTimeout")
+        grace_period_s = int(DEFAULT_STOP_GRACE_PERIOD_S) if grace_period_s is None else grace_period_s
+        await or_none(self._engine.call(lambda c: c.stop(id, timeout=grace_period_s)))
 
-    def _is_young(self, container: dict[str, Any]) -> bool:
+    async def _signal_early(self, id: str, signal: str) -> None:
+        """Send the stop signal once before the actual stop.
+
+        The kernel drops signals to a container's PID 1 until it has installed a handler. One in a hundred containers
+        that were stopped right after starting missed the signal and used the full grace period.
+        """
+        with suppress(Conflict):  # already exited
+            await or_none(self._engine.call(lambda c: c.kill(id, signal)))
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_STARTUP_WINDOW_S):
+                await or_none(self._engine.query(lambda c: c.wait(id, timeout=int(DEFAULT_STOP_GRACE_PERIOD_S))))
+
+    def _has_just_started(self, container: dict[str, Any]) -> bool:
         if not container["State"]["Running"]:
             return False
         age_s = self._now() - datetime.fromisoformat(container["State"]["StartedAt"]).timestamp()
-        return abs(age_s) < _YOUNG_S
+        return abs(age_s) < _STARTUP_WINDOW_S

@@ -1,27 +1,36 @@
-"""What an engine's machine has and what is used of it, from measurements."""
+"""Calculation of capacity and usage from engine and host statistics."""
 
 import shutil
 from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import psutil
 
 from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
-from iarnet.providers.docker.spec import NAME
+from iarnet.providers.docker.spec import NAME_LABEL
 
 _NVIDIA = Path("/proc/driver/nvidia/gpus")
 
 
-class CpuMeter:
-    """Thousandths of a core that each container used since it was asked before; at first, since its creation."""
+class DiskUsage(NamedTuple):
+    """The size and usage of a file system, in bytes."""
+
+    total: int
+    used: int
+    free: int
+
+
+class ContainerCpuMeter:
+    """Computes the CPU usage of containers from successive cumulative counters."""
 
     def __init__(self) -> None:
         self._last: dict[str, tuple[datetime, int]] = {}
 
     def read(self, id: str, created: float, stats: dict[str, Any]) -> int:
+        """Return the container's mean usage in millicores since the previous call, or since its creation."""
         now = datetime.fromisoformat(stats["read"])
         total = int(stats["cpu_stats"]["cpu_usage"]["total_usage"])
         before, used = self._last.get(id, (datetime.fromtimestamp(created, now.tzinfo), 0))
@@ -29,19 +38,20 @@ class CpuMeter:
         elapsed_ns = (now - before).total_seconds() * 1e9
         return max(0, round((total - used) / elapsed_ns * 1000)) if elapsed_ns > 0 else 0
 
-    def forget_all_but(self, ids: Iterable[str]) -> None:
-        kept = set(ids)
-        self._last = {id: last for id, last in self._last.items() if id in kept}
+    def retain_only(self, ids: Iterable[str]) -> None:
+        """Drop the counters of all other containers."""
+        retained = set(ids)
+        self._last = {id: last for id, last in self._last.items() if id in retained}
 
 
-class HostMeter:
-    """This machine, when the engine is on it."""
+class HostCpuMeter:
+    """Measures the CPU usage of this machine, for a local engine."""
 
     def __init__(self) -> None:
         self._last = psutil.cpu_times()
 
     def used_cpu_millis(self) -> int:
-        """Since it was asked before."""
+        """Return the mean usage in millicores since the previous call."""
         before, now = self._last, psutil.cpu_times()
         total = sum(now) - sum(before)
         if total <= 0:
@@ -51,56 +61,57 @@ class HostMeter:
         return round(max(0.0, 1 - idle / total) * (psutil.cpu_count() or 1) * 1000)
 
 
-def sample(summary: dict[str, Any], stats: dict[str, Any], cpu_millis: int) -> UsageSample | None:
-    """None when the container ended meanwhile: the engine then answers with zeros."""
+def to_usage_sample(summary: dict[str, Any], stats: dict[str, Any], cpu_millis: int) -> UsageSample | None:
+    """Convert container stats to a usage sample, or None if the container has exited and its stats are zero."""
     if not stats["memory_stats"].get("usage"):
         return None
     networks = stats.get("networks") or {}
     return UsageSample(
-        instance=summary["Labels"][NAME],
+        instance=summary["Labels"][NAME_LABEL],
         time=datetime.fromisoformat(stats["read"]),
         cpu_millis=cpu_millis,
-        memory_bytes=memory(stats),
+        memory_bytes=used_memory_bytes(stats),
         network_rx_bytes=sum(n["rx_bytes"] for n in networks.values()),
         network_tx_bytes=sum(n["tx_bytes"] for n in networks.values()),
     )
 
 
-def memory(stats: dict[str, Any]) -> int:
-    """Without the page cache that the kernel would give back (cgroup v1 and v2 name it differently)."""
+def used_memory_bytes(stats: dict[str, Any]) -> int:
+    """Return a container's memory usage without reclaimable page cache, which cgroup v1 and v2 name differently."""
     usage = stats["memory_stats"].get("usage", 0)
     details = stats["memory_stats"].get("stats") or {}
     cache = details.get("total_inactive_file", details.get("inactive_file", 0))
     return max(0, int(usage) - int(cache))
 
 
-def on_this_machine(info: dict[str, Any]) -> bool:
-    """Whether the engine runs on our kernel; one in a virtual machine (Docker Desktop) listens here but doesn't."""
+def is_on_this_machine(info: dict[str, Any]) -> bool:
+    """Return whether the engine runs on this kernel. Docker Desktop has a local socket but runs in a VM."""
     return int(info["MemTotal"]) == psutil.virtual_memory().total and int(info["NCPU"]) == psutil.cpu_count()
 
 
-def total(info: dict[str, Any], disk: shutil._ntuple_diskusage | None, nvidia: Path = _NVIDIA) -> Resources:
-    """`info`: the engine's `GET /info`. Storage is 0 where it can't be seen, GPUs where the engine can't use them."""
+def total_resources(info: dict[str, Any], disk: DiskUsage | None, nvidia: Path = _NVIDIA) -> Resources:
+    """Return the host's total resources from `GET /info`. Storage and GPUs are 0 without `disk`."""
     return Resources(
         cpu_millis=int(info["NCPU"]) * 1000,
         memory_bytes=int(info["MemTotal"]),
         storage_bytes=disk.total if disk else 0,
-        gpu_millis=gpus(info, nvidia) * 1000 if disk else 0,
+        gpu_millis=count_gpus(info, nvidia) * 1000 if disk else 0,
     )
 
 
-def gpus(info: dict[str, Any], nvidia: Path = _NVIDIA) -> int:
+def count_gpus(info: dict[str, Any], nvidia: Path = _NVIDIA) -> int:
+    """Return the number of NVIDIA GPUs on this machine, or 0 without the `nvidia` runtime."""
     if "nvidia" not in (info.get("Runtimes") or {}) or not nvidia.is_dir():
         return 0
     return len(list(nvidia.iterdir()))
 
 
-def disk(info: dict[str, Any]) -> shutil._ntuple_diskusage | None:
-    """Of the nearest folder that we may look at: not everybody may see where the engine keeps its things."""
+def engine_disk_usage(info: dict[str, Any]) -> DiskUsage | None:
+    """Return the disk usage at the engine's data directory, or at its nearest parent that this user can read."""
     root = Path(info["DockerRootDir"])
-    for folder in (root, *root.parents):
+    for directory in (root, *root.parents):
         try:
-            return shutil.disk_usage(folder)
+            return DiskUsage(*shutil.disk_usage(directory))
         except PermissionError:
             continue
         except OSError:
@@ -108,7 +119,7 @@ def disk(info: dict[str, Any]) -> shutil._ntuple_diskusage | None:
     return None
 
 
-def capacity(total: Resources, used: Resources) -> Capacity:
-    """Use is never shown above what there is, so that the three numbers add up."""
+def to_capacity(total: Resources, used: Resources) -> Capacity:
+    """Return a `Capacity` with usage capped at the total, so that used and available add up."""
     bounded = Resources(**{k: min(getattr(total, k), getattr(used, k)) for k in Resources.model_fields})
     return Capacity(total=total, used=bounded, available=total.minus(bounded))

@@ -5,50 +5,52 @@ from typing import Any
 
 import docker
 
+from iarnet.docker_engine.client import EngineClient, or_none
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
-from iarnet.providers.docker.client import Engine, or_none
-from iarnet.providers.docker.names import Names
+from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.spec import volume_labels
 
 
-class Volumes:
-    def __init__(self, engine: Engine, names: Names) -> None:
+class DockerVolumes:
+    """Creates and removes the named volumes on one engine."""
+
+    def __init__(self, engine: EngineClient, names: DockerNames) -> None:
         self._engine = engine
         self._names = names
 
     async def ensure(self, spec: InstanceSpec) -> None:
-        """Raises `SpecMismatch` when a volume of this name is not ours."""
+        """Create the spec's missing volumes. Raises `SpecMismatch` if an unmanaged volume has the same name."""
         for volume in spec.volumes:
             component = volume.owner_component or spec.component
             name = self._names.volume(spec.app, component, volume.name)
             labels = volume_labels(self._names.owner, spec.app, component)
-            # Returns the one that is there, with its own labels, when there is one.
-            made = await self._engine.call(partial(_create, name=name, labels=labels))
-            _refuse_foreign(name, made["Labels"], labels)
+            # If the volume exists, the engine returns it with its existing labels.
+            created = await self._engine.call(partial(_create, name=name, labels=labels))
+            _require_labels(name, created["Labels"], labels)
 
     async def remove(self, app: str, volume: str) -> None:
-        """`volume` is `{component}/{volume}`. Nothing there is fine."""
+        """Remove the volume `{component}/{volume}` if it exists. Raises `Conflict` if it is in use."""
         component, _, short = volume.partition("/")
         name = self._names.volume(app, component, short)
-        found = await or_none(self._engine.ask(lambda c: c.inspect_volume(name)))
-        if found is None:
+        existing = await or_none(self._engine.query(lambda c: c.inspect_volume(name)))
+        if existing is None:
             return
-        _refuse_foreign(name, found["Labels"], volume_labels(self._names.owner, app, component))
+        _require_labels(name, existing["Labels"], volume_labels(self._names.owner, app, component))
         try:
             await or_none(self._engine.call(lambda c: c.remove_volume(name)))
         except Conflict as e:
-            raise Conflict(f"The volume {name} is in use", hint="remove the instances that use it first") from e
+            raise Conflict(f"Volume {name} is in use.", hint="Remove the instances that use it first.") from e
 
 
 def _create(client: docker.APIClient, name: str, labels: dict[str, str]) -> dict[str, Any]:
-    made: dict[str, Any] = client.create_volume(name, labels=labels)
-    return made
+    created: dict[str, Any] = client.create_volume(name, labels=labels)
+    return created
 
 
-def _refuse_foreign(name: str, given: dict[str, str] | None, wanted: dict[str, str]) -> None:
-    if any((given or {}).get(key) != value for key, value in wanted.items()):
+def _require_labels(name: str, actual: dict[str, str] | None, expected: dict[str, str]) -> None:
+    if any((actual or {}).get(key) != value for key, value in expected.items()):
         raise SpecMismatch(
-            f"A volume {name} exists that was not made for this component",
-            hint=f"look at what is in it; `docker volume rm {name}` removes it with its data",
+            f"Volume {name} already exists and was not created for this component.",
+            hint=f"Check its contents. `docker volume rm {name}` deletes it with all its data.",
         )

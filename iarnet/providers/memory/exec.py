@@ -1,35 +1,41 @@
-"""What every command on a `memory` provider does."""
+"""The simulated exec session of the in-memory provider."""
 
 import asyncio
 from collections.abc import Sequence
 
-from iarnet.models.instance import Printed
+from iarnet.models.instance import OutputChunk
 
 
-class Echo:
-    """Prints its arguments and then, if it `reads`, its input. Implements `iarnet.providers.base.Execution`."""
+class EchoSession:
+    """An `ExecSession` that echoes its arguments and then, if `stdin` is set, its input."""
 
-    def __init__(self, arguments: Sequence[str], *, reads: bool) -> None:
-        self._printed: asyncio.Queue[bytes] = asyncio.Queue()
+    def __init__(self, arguments: Sequence[str], *, stdin: bool) -> None:
+        self._output: asyncio.Queue[bytes] = asyncio.Queue()
         if arguments:
-            self._printed.put_nowait((" ".join(arguments) + "\n").encode())
-        if not reads:
-            self._printed.put_nowait(b"")
+            self._output.put_nowait((" ".join(arguments) + "\n").encode())
+        if not stdin:
+            self._output.put_nowait(b"")
 
-    async def read(self) -> Printed:
-        return Printed("stdout", await self._printed.get())
+    async def read(self) -> OutputChunk:
+        """Return the next echoed chunk as stdout."""
+        return OutputChunk("stdout", await self._output.get())
 
     async def write(self, data: bytes) -> None:
-        self._printed.put_nowait(data)
+        """Queue the data to be echoed."""
+        self._output.put_nowait(data)
 
-    async def end_input(self) -> None:
-        self._printed.put_nowait(b"")
+    async def close_stdin(self) -> None:
+        """End the output after the data written so far."""
+        self._output.put_nowait(b"")
 
     async def resize(self, columns: int, rows: int) -> None:
-        self._printed.put_nowait(f"{columns}x{rows}\n".encode())
+        """Echo the new size as `COLUMNSxROWS`."""
+        self._output.put_nowait(f"{columns}x{rows}\n".encode())
 
     async def exit_code(self) -> int:
+        """Return 0; the simulated command always succeeds."""
         return 0
 
     def close(self) -> None:
-        self._printed.put_nowait(b"")
+        """End the output."""
+        self._output.put_nowait(b"")

@@ -1,6 +1,6 @@
-"""A provider that runs nothing: the same contract in this process, for tests and what-if.
+"""An in-memory provider that simulates instances, for tests and benchmarks.
 
-Instances run until they are told otherwise (`end`, `break_readiness`, `lose`); nothing is kept when it is gone.
+An instance runs until a test changes it, for example with `exit_instance` or `break_readiness`. Nothing is persisted.
 """
 
 import asyncio
@@ -20,38 +20,56 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck
-from iarnet.models.instance import Instance, InstanceSpec, Listener, LogLine, LogQuery, ProbeResult
-from iarnet.models.lease import Place
-from iarnet.models.provider import Capabilities, EventKind, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
-from iarnet.models.reconciliation import Belonging
+from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.lease import HostPort
+from iarnet.models.provider import (
+    ProviderCapabilities,
+    ProviderEvent,
+    ProviderEventKind,
+    ProviderHealth,
+    ProviderInfo,
+    UsageSample,
+)
+from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
-from iarnet.observability.tracing import traced
+from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource
-from iarnet.providers.memory.exec import Echo
+from iarnet.providers.memory.exec import EchoSession
 
-_ROOMY = Resources(cpu_millis=64_000, memory_bytes=256 * GIB, storage_bytes=1024 * GIB)
-_KILLED = 137
+_DEFAULT_CAPACITY = Resources(cpu_millis=64_000, memory_bytes=256 * GIB, storage_bytes=1024 * GIB)
+_SIGKILL_EXIT_CODE = 137
 
 
 @dataclass
-class _Running:
+class _Entry:
     spec: InstanceSpec
     instance: Instance
     ready: bool = True
     broken: bool = False
-    listening: tuple[Listener, ...] | None = None
+    listeners: tuple[ListeningSocket, ...] | None = None
     lines: list[LogLine] = field(default_factory=list)
-    news: asyncio.Event = field(default_factory=asyncio.Event)
+    changed: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-@traced("memory", "ensure_image", "deploy", "network", "remove", "release", "restart")
+@trace_methods("memory", "ensure_image", "deploy", "ensure_network", "remove", "release", "restart")
 class MemoryProvider:
-    """`faults(operation, name)` is called before each step and may raise; `pause` likewise may take time.
+    """A provider that keeps simulated instances in this process.
 
-    Steps are the names of the methods and, within `deploy`, `create` and `start`: a fault in `start` leaves what a
-    crash between the two leaves. `images`: what can be had; None means all. Names in `foreign` are taken by others.
-    `network`: what every app has; None means that no gateway can stand beside it.
+    A step is the name of a method or, within `deploy`, `create` and `start`. A fault in `start` leaves the same state
+    as a crash between the two.
+
+    Args:
+        id: Provider ID.
+        home: The owning node.
+        owner: The only owner whose instances are accepted; None accepts all.
+        total: Total capacity.
+        images: Available images; None means all.
+        foreign: Instance names that are taken by unmanaged objects.
+        network: The network of every application; None disables the gateway capability.
+        faults: Called with `(step, name)` before each step; may raise.
+        pause: Awaited with `(step, name)` before each step; may block.
+        clock: Source of timestamps.
     """
 
     def __init__(
@@ -60,7 +78,7 @@ class MemoryProvider:
         *,
         home: str = "",
         owner: str | None = None,
-        total: Resources = _ROOMY,
+        total: Resources = _DEFAULT_CAPACITY,
         images: Iterable[str] | None = None,
         foreign: Iterable[str] = (),
         network: AppNetwork | None = None,
@@ -68,8 +86,8 @@ class MemoryProvider:
         pause: Callable[[str, str], Awaitable[None]] | None = None,
         clock: Callable[[], datetime] = lambda: datetime.now(UTC),
     ) -> None:
-        able = Capabilities(gpu=total.gpu_millis > 0, gateway=network is not None)
-        self.info = ProviderInfo(id=id, name=id, type="memory", home=home, capabilities=able)
+        capabilities = ProviderCapabilities(gpu=total.gpu_millis > 0, gateway=network is not None)
+        self.info = ProviderInfo(id=id, name=id, type="memory", home=home, capabilities=capabilities)
         self.reachable = True
         self.networks: set[str] = set()
         self.volumes: set[str] = set()
@@ -81,264 +99,308 @@ class MemoryProvider:
         self._faults = faults
         self._pause = pause
         self._clock = clock
-        self._all: dict[str, _Running] = {}
+        self._entries: dict[str, _Entry] = {}
         self._epochs: dict[str, int] = {}
-        self._held_ports: set[Place] = set()
-        self._listeners: list[tuple[str, asyncio.Queue[ProviderEvent | None]]] = []
-        self._made = 0
+        self._held_ports: set[HostPort] = set()
+        self._subscribers: list[tuple[str, asyncio.Queue[ProviderEvent | None]]] = []
+        self._created_count = 0
 
-    # What a test does to it.
+    # Test controls.
 
-    def end(self, name: str, exit_code: int = 0, *, oom: bool = False) -> None:
-        """Its program ends. `oom`: because it used more memory than it may."""
-        one = self._one(name)
-        code = _KILLED if oom else exit_code
-        self._change(one, state="exited", exit_code=code, oom_killed=oom, finished_at=self._clock())
+    def exit_instance(self, name: str, exit_code: int = 0, *, oom: bool = False) -> None:
+        """Simulate the exit of an instance's process; with `oom`, an out-of-memory kill."""
+        entry = self._get_entry(name)
+        code = _SIGKILL_EXIT_CODE if oom else exit_code
+        self._update(entry, state="exited", exit_code=code, oom_killed=oom, finished_at=self._clock())
         if oom:
-            self._tell("oom", one)
-        self._tell("died", one)
+            self._emit("oom", entry)
+        self._emit("died", entry)
 
     def break_readiness(self, name: str, *, broken: bool = False) -> None:
-        """It runs on and answers no more; `broken`: with nothing but errors of its own."""
-        one = self._one(name)
-        one.ready, one.broken = False, broken
+        """Make a running instance fail its health checks; with `broken`, by HTTP status 500."""
+        entry = self._get_entry(name)
+        entry.ready, entry.broken = False, broken
 
-    def mend_readiness(self, name: str) -> None:
-        self._one(name).ready = True
+    def restore_readiness(self, name: str) -> None:
+        """Make an instance pass its health checks again."""
+        self._get_entry(name).ready = True
 
-    def listen(self, name: str, *where: Listener) -> None:
-        """It takes connections there and nowhere else."""
-        self._one(name).listening = where
+    def listen(self, name: str, *listeners: ListeningSocket) -> None:
+        """Set the only sockets that an instance listens on."""
+        self._get_entry(name).listeners = listeners
 
-    def say(self, name: str, text: str, stream: Literal["stdout", "stderr"] = "stdout") -> None:
-        """It prints a line."""
-        one = self._one(name)
-        one.lines.append(LogLine(instance=name, time=self._clock(), stream=stream, text=text))
-        one.news.set()
+    def write_log(self, name: str, text: str, stream: Literal["stdout", "stderr"] = "stdout") -> None:
+        """Append a line to an instance's log."""
+        entry = self._get_entry(name)
+        entry.lines.append(LogLine(instance=name, time=self._clock(), stream=stream, text=text))
+        entry.changed.set()
 
     def hold_port(self, port: int, protocol: str = "tcp") -> None:
-        """Something that is not ours listens there."""
+        """Simulate an unrelated process that listens on a host port."""
         self._held_ports.add((port, protocol))
 
     def disconnect(self) -> None:
-        """It can't be reached; its instances run on."""
+        """Make the provider unreachable. Its instances keep running."""
         self.reachable = False
-        for _, queue in self._listeners:
+        for _, queue in self._subscribers:
             queue.put_nowait(None)
 
     def reconnect(self) -> None:
+        """Make the provider reachable again."""
         self.reachable = True
 
-    def lose(self, name: str) -> None:
-        """An instance is gone without a trace, as when somebody removes it by hand."""
-        one = self._all.pop(name)
-        self._change(one, state="removed")
-        self._tell("removed", one)
+    def remove_externally(self, name: str) -> None:
+        """Simulate the removal of an instance outside IARNet, as with `docker rm --force`."""
+        entry = self._entries.pop(name)
+        self._update(entry, state="removed")
+        self._emit("removed", entry)
 
-    def all(self) -> list[tuple[InstanceSpec, Instance]]:
-        """What is there."""
-        return [(one.spec, one.instance) for one in list(self._all.values())]
+    def snapshot(self) -> list[tuple[InstanceSpec, Instance]]:
+        """Return the spec and state of every instance, without running a step."""
+        return [(entry.spec, entry.instance) for entry in list(self._entries.values())]
 
-    def found_at(self, name: str, host: str) -> str | None:
-        """Where the instance finds the host of this name."""
-        spec = self._one(name).spec
+    def resolve_host(self, name: str, host: str) -> str | None:
+        """Return the address that `host` resolves to inside the instance, or None."""
+        spec = self._get_entry(name).spec
         if self._network and host in spec.gateway_hosts:
-            return _at(self._network, spec.gateway_hosts[host]).address
-        neighbours = (one for one in self._all.values() if one.spec.app == spec.app and host in one.spec.aliases)
-        return next((one.instance.address for one in neighbours), None)
+            return _network_at_index(self._network, spec.gateway_hosts[host]).address
+        peers = (
+            entry for entry in self._entries.values() if entry.spec.app == spec.app and host in entry.spec.aliases
+        )
+        return next((entry.instance.address for entry in peers), None)
 
-    # The contract.
+    # The `Provider` interface.
 
     async def capacity(self) -> Capacity:
+        """Return the capacity, counting the requests of running instances as used."""
         await self._step("capacity")
-        used = sum((one.spec.resources for one in self._all.values() if one.instance.state == "running"), Resources())
+        used = sum(
+            (entry.spec.resources for entry in self._entries.values() if entry.instance.state == "running"),
+            Resources(),
+        )
         bounded = Resources(**{k: min(getattr(used, k), getattr(self._total, k)) for k in Resources.model_fields})
         return Capacity(total=self._total, used=bounded, available=self._total.minus(bounded))
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Mark the image as available if `source` has it. Pulls are not simulated."""
         await self._step("ensure_image", image)
         if self._images is None or image in self._images:
             return
-        if source is None or not await source.has(image):
+        if source is None or not await source.has_image(image):
             raise ImageUnavailable(
-                f"The image {image} can't be had", where=self.info.id, hint="check the image's name and tag"
+                f"Image {image} is not available.", where=self.info.id, hint="Check the image name and tag."
             )
-        async for _ in source.export(image):
+        async for _ in source.export_image(image):
             pass
         self._images.add(image)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
+        """Adopt or create the instance and mark it as running."""
         await self._step("deploy", spec.name)
-        self._refuse_impossible(spec)
-        self._admit(spec.app, spec.epoch)
-        one = self._adopt(spec)
-        if one is not None and (one.instance.state == "running" or spec.is_done_by(one.instance)):
-            return one.instance
-        if one is None:
+        self._validate_spec(spec)
+        self._check_epoch(spec.app, spec.epoch)
+        entry = self._adopt(spec)
+        if entry is not None and (entry.instance.state == "running" or spec.is_completed_by(entry.instance)):
+            return entry.instance
+        if entry is None:
             await self._step("create", spec.name)
-            # Another call may have been faster meanwhile.
-            one = self._adopt(spec) or self._create(spec)
+            # A concurrent call may have created it in the meantime.
+            entry = self._adopt(spec) or self._create(spec)
         await self._step("start", spec.name)
-        return self._start(one)
+        return self._start(entry)
 
-    async def network(self, app: str, slot: int = 0, room: int = 0) -> AppNetwork:
-        await self._step("network", app)
+    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+        """Return the configured network, with a non-zero address index appended to its address."""
+        await self._step("ensure_network", app)
         if self._network is None:
             raise ProviderRefused(
-                f"{self.info.id} has no network that a gateway could reach",
+                f"Provider {self.info.id} has no network that a gateway can reach.",
                 where=self.info.id,
-                hint="have its instances reached directly",
+                hint="Connect to its instances directly.",
             )
-        if slot and app not in self.networks:
-            raise NotFound(f"{app} has no network on {self.info.id}", where=self.info.id, hint="make it first")
+        if address_index and app not in self.networks:
+            raise NotFound(
+                f"{app} has no network on provider {self.info.id}.",
+                where=self.info.id,
+                hint="Create the application's network first.",
+            )
         self.networks.add(app)
-        return _at(self._network, slot)
+        return _network_at_index(self._network, address_index)
 
     async def remove(self, name: str, epoch: int) -> None:
+        """Delete the instance, emitting `died` if it was running and then `removed`."""
         await self._step("remove", name)
-        self._refuse_foreign(name)
-        one = self._all.get(name)
-        if one is None:
+        self._reject_foreign(name)
+        entry = self._entries.get(name)
+        if entry is None:
             return
-        self._admit(one.spec.app, epoch)
-        del self._all[name]
-        if one.instance.state == "running":
-            self._change(one, state="exited", exit_code=143, finished_at=self._clock())
-            self._tell("died", one)
-        self._change(one, state="removed")
-        self._tell("removed", one)
+        self._check_epoch(entry.spec.app, epoch)
+        del self._entries[name]
+        if entry.instance.state == "running":
+            self._update(entry, state="exited", exit_code=143, finished_at=self._clock())
+            self._emit("died", entry)
+        self._update(entry, state="removed")
+        self._emit("removed", entry)
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
+        """Delete the application's network, its epoch and the given volumes."""
         await self._step("release", app)
-        self._admit(app, epoch)
+        self._check_epoch(app, epoch)
         self.networks.discard(app)
         self.volumes -= {f"{app}/{volume}" for volume in volumes}
         self._epochs.pop(app, None)
 
-    async def owned(self, owner: str) -> list[Belonging]:
-        await self._step("owned")
-        mine = [one.instance for one in self._all.values() if one.spec.owner == owner]
-        beside = owner == self._owner or self._owner is None
+    async def list_managed(self, owner: str) -> list[ManagedResource]:
+        """List the owner's instances. Networks and volumes belong to the provider's own owner."""
+        await self._step("list_managed")
+        instances = [entry.instance for entry in self._entries.values() if entry.spec.owner == owner]
+        is_provider_owner = owner == self._owner or self._owner is None
         return [
-            *(_instance(each) for each in mine),
-            *(Belonging(kind="network", id=app, name=app, app=app) for app in sorted(self.networks) if beside),
-            *(_volume(volume) for volume in sorted(self.volumes) if beside),
+            *(_instance_resource(each) for each in instances),
+            *(
+                ManagedResource(kind="network", id=app, name=app, app=app)
+                for app in sorted(self.networks)
+                if is_provider_owner
+            ),
+            *(_volume_resource(volume) for volume in sorted(self.volumes) if is_provider_owner),
         ]
 
-    async def discard(self, belonging: Belonging, epoch: int) -> None:
-        await self._step("discard", belonging.name)
-        self._admit(belonging.app, epoch)
-        if belonging.kind == "network":
-            self._refuse_use(belonging.app)
-            self.networks.discard(belonging.app)
-            self._epochs.pop(belonging.app, None)
-        elif belonging.kind == "volume":
-            self.volumes.discard(belonging.id)
-        elif (one := self._all.get(belonging.name)) and one.instance.id == belonging.id:
-            await self.remove(belonging.name, epoch)
+    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+        """Delete one network, volume or instance."""
+        await self._step("remove_managed", resource.name)
+        self._check_epoch(resource.app, epoch)
+        if resource.kind == "network":
+            self._require_unused_network(resource.app)
+            self.networks.discard(resource.app)
+            self._epochs.pop(resource.app, None)
+        elif resource.kind == "volume":
+            self.volumes.discard(resource.id)
+        elif (entry := self._entries.get(resource.name)) and entry.instance.id == resource.id:
+            await self.remove(resource.name, epoch)
 
     async def restart(self, name: str) -> Instance:
+        """Restart the instance, emitting `died` if it was running and then `started`."""
         await self._step("restart", name)
-        one = self._one(name)
-        if one.instance.state == "running":
-            self._change(one, state="exited", exit_code=143, finished_at=self._clock())
-            self._tell("died", one)
-        return self._start(one)
+        entry = self._get_entry(name)
+        if entry.instance.state == "running":
+            self._update(entry, state="exited", exit_code=143, finished_at=self._clock())
+            self._emit("died", entry)
+        return self._start(entry)
 
     async def inspect(self, name: str) -> Instance | None:
+        """Return the simulated instance, or None."""
         await self._step("inspect", name)
-        one = self._all.get(name)
-        return one.instance if one else None
+        entry = self._entries.get(name)
+        return entry.instance if entry else None
 
-    async def instances(self, owner: str, app: str | None = None) -> list[Instance]:
-        await self._step("instances")
-        return [one.instance for one in self._all.values() if one.spec.owner == owner and app in (None, one.spec.app)]
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List the owner's simulated instances, optionally of one application."""
+        await self._step("list_instances")
+        return [
+            entry.instance
+            for entry in self._entries.values()
+            if entry.spec.owner == owner and app in (None, entry.spec.app)
+        ]
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
+        """Return the readiness that the test has set; an instance is ready by default."""
         await self._step("probe", name)
-        one = self._one(name)
-        if one.instance.state != "running":
-            ended = f"{one.instance.state} with code {one.instance.exit_code}"
-            return ProbeResult(ready=False, running=False, detail=ended)
+        entry = self._get_entry(name)
+        if entry.instance.state != "running":
+            detail = f"{entry.instance.state} with code {entry.instance.exit_code}"
+            return ProbeResult(ready=False, running=False, detail=detail)
         if check.type == "none":
             return ProbeResult(ready=True, detail="running")
-        ready = one.ready and (one.listening is None or Listener(port=check.port or 0) in one.listening)
-        said = "answers" if ready else "status 500" if one.broken else "no answer"
-        return ProbeResult(ready=ready, detail=f"{check.type} check: {said}", broken=one.broken and not ready)
+        ready = entry.ready and (entry.listeners is None or ListeningSocket(port=check.port or 0) in entry.listeners)
+        outcome = "ok" if ready else "status 500" if entry.broken else "no response"
+        return ProbeResult(
+            ready=ready, detail=f"{check.type} check: {outcome}", server_error=entry.broken and not ready
+        )
 
-    async def listening(self, name: str) -> tuple[Listener, ...] | None:
-        await self._step("listening", name)
-        one = self._one(name)
-        if one.instance.state != "running":
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the sockets set by `listen`, or by default the TCP ports of the spec."""
+        await self._step("list_listeners", name)
+        entry = self._get_entry(name)
+        if entry.instance.state != "running":
             return ()
-        if one.listening is None:
-            return tuple(Listener(port=p.port) for p in one.spec.ports if p.protocol == "tcp")
-        return one.listening
+        if entry.listeners is None:
+            return tuple(ListeningSocket(port=p.port) for p in entry.spec.ports if p.protocol == "tcp")
+        return entry.listeners
 
     async def execute(
-        self, name: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-    ) -> Echo:
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> EchoSession:
+        """Return a session that echoes the command's arguments and input."""
         await self._step("execute", name)
-        if self._one(name).instance.state != "running":
-            raise Conflict(f"{name} does not run", where=self.info.id, hint="start it first")
-        return Echo(command[1:], reads=reads)
+        if self._get_entry(name).instance.state != "running":
+            raise Conflict(f"{name} is not running.", where=self.info.id, hint="Start it first.")
+        return EchoSession(command[1:], stdin=stdin)
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
+        """Stream the lines added by `write_log`."""
         await self._step("logs", name)
-        one = self._one(name)
-        position = max(0, len(one.lines) - query.tail)
+        entry = self._get_entry(name)
+        position = max(0, len(entry.lines) - query.tail)
         while True:
-            for line in one.lines[position:]:
+            for line in entry.lines[position:]:
                 position += 1
                 if query.since is None or line.time is None or line.time >= query.since:
                     yield line
-            if not query.follow or one.instance.state != "running":
+            if not query.follow or entry.instance.state != "running":
                 return
-            one.news.clear()
-            await one.news.wait()
+            entry.changed.clear()
+            await entry.changed.wait()
 
     async def usage(self, owner: str) -> list[UsageSample]:
-        """Every instance uses half of the memory that it may."""
+        """Report half of its memory limit as the usage of each running instance."""
         await self._step("usage")
         return [
-            UsageSample(instance=name, time=self._clock(), memory_bytes=one.spec.resources.memory_bytes // 2)
-            for name, one in self._all.items()
-            if one.spec.owner == owner and one.instance.state == "running"
+            UsageSample(instance=name, time=self._clock(), memory_bytes=entry.spec.resources.memory_bytes // 2)
+            for name, entry in self._entries.items()
+            if entry.spec.owner == owner and entry.instance.state == "running"
         ]
 
     def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
+        """Subscribe to the owner's events immediately, before the iterator is first read."""
         queue: asyncio.Queue[ProviderEvent | None] = asyncio.Queue()
-        self._listeners.append((owner, queue))
-        return self._heard(owner, queue)
+        self._subscribers.append((owner, queue))
+        return self._read_events(owner, queue)
 
-    async def host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
-        await self._step("host_port_free")
-        place = port, protocol
-        return self._port_holder(place) is None if published else place not in self._held_ports
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        """Return whether neither `hold_port` nor, if `published`, an instance uses the port."""
+        await self._step("is_host_port_free")
+        host_port = port, protocol
+        return self._port_holder(host_port) is None if published else host_port not in self._held_ports
 
-    async def check(self) -> ProviderHealth:
+    async def check_health(self) -> ProviderHealth:
+        """Report the provider as reachable unless it is disconnected."""
         if not self.reachable:
-            return ProviderHealth(reachable=False, problem="disconnected", hint="reconnect it")
+            return ProviderHealth(reachable=False, problem="disconnected", hint="Reconnect the provider.")
         return ProviderHealth(reachable=True, version="1")
 
     async def aclose(self) -> None:
+        """Disconnect the provider, which ends its event streams."""
         self.disconnect()
 
-    async def _heard(self, owner: str, queue: asyncio.Queue[ProviderEvent | None]) -> AsyncIterator[ProviderEvent]:
+    async def _read_events(
+        self, owner: str, queue: asyncio.Queue[ProviderEvent | None]
+    ) -> AsyncIterator[ProviderEvent]:
         try:
             await self._step("events")
             while (event := await queue.get()) is not None:
                 yield event
             raise self._unavailable()
         finally:
-            self._listeners.remove((owner, queue))
+            self._subscribers.remove((owner, queue))
 
-    def _create(self, spec: InstanceSpec) -> _Running:
+    def _create(self, spec: InstanceSpec) -> _Entry:
         if self._images is not None and spec.image not in self._images:
-            raise ImageUnavailable(f"No such image: {spec.image}", where=self.info.id, hint="build or pull it first")
+            raise ImageUnavailable(
+                f"No such image: {spec.image}", where=self.info.id, hint="Build or pull the image first."
+            )
         self.networks.add(spec.app)
         self.volumes |= {f"{spec.app}/{v.owner_component or spec.component}/{v.name}" for v in spec.volumes}
-        self._made += 1
+        self._created_count += 1
         created = Instance(
             name=spec.name,
             app=spec.app,
@@ -348,103 +410,107 @@ class MemoryProvider:
             epoch=spec.epoch,
             provider_id=self.info.id,
             spec_hash=spec.spec_hash,
-            id=f"{self.info.id}-{self._made}",
+            id=f"{self.info.id}-{self._created_count}",
             state="created",
             image=spec.image,
             ports=spec.ports,
         )
-        self._all[spec.name] = one = _Running(spec, created)
-        return one
+        self._entries[spec.name] = entry = _Entry(spec, created)
+        return entry
 
-    def _start(self, one: _Running) -> Instance:
-        if one.instance.state == "running":
-            return one.instance
+    def _start(self, entry: _Entry) -> Instance:
+        if entry.instance.state == "running":
+            return entry.instance
         try:
-            self._take_ports(one.spec)
+            self._require_free_ports(entry.spec)
         except PortTaken:
-            if one.instance.started_at is None:
-                del self._all[one.spec.name]
+            if entry.instance.started_at is None:
+                del self._entries[entry.spec.name]
             raise
         running = {"state": "running", "exit_code": None, "oom_killed": False, "finished_at": None}
-        self._change(one, **running, started_at=self._clock(), address=one.spec.name)
-        self._tell("started", one)
-        return one.instance
+        self._update(entry, **running, started_at=self._clock(), address=entry.spec.name)
+        self._emit("started", entry)
+        return entry.instance
 
-    def _take_ports(self, spec: InstanceSpec) -> None:
-        for place in _places(spec):
-            holder = self._port_holder(place)
+    def _require_free_ports(self, spec: InstanceSpec) -> None:
+        for host_port in _host_ports(spec):
+            holder = self._port_holder(host_port)
             if holder is not None:
                 raise PortTaken(
-                    f"Host port {place[0]} is held by {holder}",
+                    f"Host port {host_port[0]} is in use by {holder}.",
                     where=self.info.id,
                     component=spec.component,
-                    hint=f"free it, or have another: --set {spec.component}.publish=auto",
+                    hint=f"Free the port, or choose another one with `--set {spec.component}.publish=auto`.",
                 )
 
-    def _port_holder(self, place: Place) -> str | None:
-        if place in self._held_ports:
-            return "another program on that host"
-        running = (one for one in self._all.values() if one.instance.state == "running")
-        return next((one.spec.name for one in running if place in _places(one.spec)), None)
+    def _port_holder(self, host_port: HostPort) -> str | None:
+        if host_port in self._held_ports:
+            return "another process on the host"
+        running = (entry for entry in self._entries.values() if entry.instance.state == "running")
+        return next((entry.spec.name for entry in running if host_port in _host_ports(entry.spec)), None)
 
-    def _adopt(self, spec: InstanceSpec) -> _Running | None:
-        self._refuse_foreign(spec.name)
-        one = self._all.get(spec.name)
-        if one is not None and one.instance.spec_hash != spec.spec_hash:
+    def _adopt(self, spec: InstanceSpec) -> _Entry | None:
+        self._reject_foreign(spec.name)
+        entry = self._entries.get(spec.name)
+        if entry is not None and entry.instance.spec_hash != spec.spec_hash:
             raise SpecMismatch(
-                f"{spec.name} exists with another specification",
+                f"{spec.name} already exists with a different spec.",
                 where=self.info.id,
                 component=spec.component,
-                hint="remove it first; a changed component gets a new revision and with it a new name",
+                hint="Remove it first. A changed component gets a new revision and therefore a new name.",
             )
-        return one
+        return entry
 
-    def _admit(self, app: str, epoch: int) -> None:
+    def _check_epoch(self, app: str, epoch: int) -> None:
         newest = self._epochs.get(app, 0)
         if epoch < newest:
             raise StaleEpoch(
-                f"A newer change of {app} (epoch {newest}) has taken over from epoch {epoch}",
+                f"Epoch {epoch} of {app} was superseded by a newer change (epoch {newest}).",
                 where=self.info.id,
-                hint="follow the newer change",
+                hint=f"Follow the newer change with `iarnet status {app}`.",
             )
         self._epochs[app] = epoch
 
-    def _refuse_use(self, app: str) -> None:
-        if users := sorted(name for name, one in self._all.items() if one.spec.app == app):
-            raise Conflict(f"The network of {app} is in use by {', '.join(users)}", hint="remove its instances first")
-
-    def _refuse_foreign(self, name: str) -> None:
-        if name in self._foreign:
-            raise SpecMismatch(
-                f"{name} exists and was not made by this node", where=self.info.id, hint="remove or rename it"
+    def _require_unused_network(self, app: str) -> None:
+        if users := sorted(name for name, entry in self._entries.items() if entry.spec.app == app):
+            raise Conflict(
+                f"The network of {app} is in use by {', '.join(users)}.", hint="Remove its instances first."
             )
 
-    def _refuse_impossible(self, spec: InstanceSpec) -> None:
+    def _reject_foreign(self, name: str) -> None:
+        if name in self._foreign:
+            raise SpecMismatch(
+                f"{name} already exists and is not managed by this node.",
+                where=self.info.id,
+                hint="Remove or rename it.",
+            )
+
+    def _validate_spec(self, spec: InstanceSpec) -> None:
         if self._owner not in (None, spec.owner):
             raise ProviderRefused(
-                f"{spec.name} belongs to {spec.owner}",
+                f"{spec.name} belongs to {spec.owner}.",
                 where=self.info.id,
-                hint="deploy it from the node it belongs to",
+                hint="Deploy it from the node that owns it.",
             )
         if spec.resources.gpu_millis and not self.info.capabilities.gpu:
             raise ProviderRefused(
-                f"{spec.component} wants a GPU", where=self.info.id, hint="place it on a provider with a GPU"
+                f"{spec.component} requires a GPU.", where=self.info.id, hint="Deploy it to a provider with a GPU."
             )
 
-    def _one(self, name: str) -> _Running:
-        one = self._all.get(name)
-        if one is None:
-            raise NotFound(f"There is no instance {name} on {self.info.id}", where=self.info.id)
-        return one
+    def _get_entry(self, name: str) -> _Entry:
+        entry = self._entries.get(name)
+        if entry is None:
+            raise NotFound(f"Instance {name} was not found on provider {self.info.id}.", where=self.info.id)
+        return entry
 
-    def _change(self, one: _Running, **fields: object) -> None:
-        one.instance = one.instance.model_copy(update=fields)
-        one.news.set()
+    def _update(self, entry: _Entry, **fields: object) -> None:
+        entry.instance = entry.instance.model_copy(update=fields)
+        entry.changed.set()
 
-    def _tell(self, kind: EventKind, one: _Running) -> None:
-        for owner, queue in self._listeners:
-            if owner == one.spec.owner and self.reachable:
-                queue.put_nowait(ProviderEvent(provider_id=self.info.id, kind=kind, instance=one.instance))
+    def _emit(self, kind: ProviderEventKind, entry: _Entry) -> None:
+        for owner, queue in self._subscribers:
+            if owner == entry.spec.owner and self.reachable:
+                queue.put_nowait(ProviderEvent(provider_id=self.info.id, kind=kind, instance=entry.instance))
 
     async def _step(self, operation: str, name: str = "") -> None:
         if self._pause is not None:
@@ -454,22 +520,24 @@ class MemoryProvider:
         self._faults(operation, name)
 
     def _unavailable(self) -> ProviderUnavailable:
-        return ProviderUnavailable("Disconnected", where=self.info.id, hint="reconnect it")
+        return ProviderUnavailable(
+            "The provider is disconnected.", where=self.info.id, hint="Reconnect the provider."
+        )
 
 
-def _at(network: AppNetwork, slot: int) -> AppNetwork:
-    return network.model_copy(update={"address": f"{network.address}-{slot}"}) if slot else network
+def _network_at_index(network: AppNetwork, address_index: int) -> AppNetwork:
+    return network.model_copy(update={"address": f"{network.address}-{address_index}"}) if address_index else network
 
 
-def _places(spec: InstanceSpec) -> set[Place]:
+def _host_ports(spec: InstanceSpec) -> set[HostPort]:
     return {(port.host_port, port.protocol) for port in spec.ports if port.host_port}
 
 
-def _instance(instance: Instance) -> Belonging:
-    found = {"name": instance.name, "app": instance.app, "component": instance.component, "instance": instance}
-    return Belonging(kind="instance", id=instance.id, **found)
+def _instance_resource(instance: Instance) -> ManagedResource:
+    fields = {"name": instance.name, "app": instance.app, "component": instance.component, "instance": instance}
+    return ManagedResource(kind="instance", id=instance.id, **fields)
 
 
-def _volume(id: str) -> Belonging:
+def _volume_resource(id: str) -> ManagedResource:
     app, _, name = id.partition("/")
-    return Belonging(kind="volume", id=id, name=name, app=app, component=name.partition("/")[0])
+    return ManagedResource(kind="volume", id=id, name=name, app=app, component=name.partition("/")[0])

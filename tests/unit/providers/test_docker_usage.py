@@ -1,4 +1,4 @@
-"""What is measured of an engine's machine."""
+"""Measurement of an engine's disk."""
 
 import os
 import shutil
@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from iarnet.providers.docker.usage import disk
-from tests.conftest import missing
+from iarnet.providers.docker.usage import engine_disk_usage
+from tests.conftest import skip_missing
 
 _NOBODY = 65534
 
@@ -15,7 +15,7 @@ _NOBODY = 65534
 @contextmanager
 def _as_nobody() -> Iterator[None]:
     if os.geteuid() != 0:
-        missing("the right to become another user")
+        skip_missing("permission to switch users")
     os.seteuid(_NOBODY)
     try:
         yield
@@ -23,15 +23,15 @@ def _as_nobody() -> Iterator[None]:
         os.seteuid(0)
 
 
-def test_an_engine_whose_folder_only_root_may_see_has_a_disk_all_the_same(tmp_path: Path) -> None:
+def test_measures_parent_of_unreadable_data_directory(tmp_path: Path) -> None:
     hidden = tmp_path / "hidden"
     (hidden / "engine").mkdir(parents=True)
     hidden.chmod(0o700)
     with _as_nobody():
-        found = disk({"DockerRootDir": str(hidden / "engine")})
-    assert found is not None
-    assert found.total == shutil.disk_usage(tmp_path).total
+        usage = engine_disk_usage({"DockerRootDir": str(hidden / "engine")})
+    assert usage is not None
+    assert usage.total == shutil.disk_usage(tmp_path).total
 
 
-def test_an_engine_whose_folder_is_not_here_has_none(tmp_path: Path) -> None:
-    assert disk({"DockerRootDir": str(tmp_path / "elsewhere")}) is None
+def test_missing_data_directory_has_no_disk_usage(tmp_path: Path) -> None:
+    assert engine_disk_usage({"DockerRootDir": str(tmp_path / "elsewhere")}) is None

@@ -1,4 +1,4 @@
-"""Who is cancelled leaves no process behind, whenever that is."""
+"""Cancelling `run_process` at any moment leaves no process behind."""
 
 import asyncio
 import os
@@ -9,19 +9,19 @@ from pathlib import Path
 import psutil
 import pytest
 
-from iarnet.sources.process import run
+from iarnet.sources.process import run_process
 
-WITHIN_S = 20.0
+TIMEOUT_S = 20.0
 
 
-def appears(file: Path) -> bool:
-    deadline = time.monotonic() + WITHIN_S
+def wait_for_file(file: Path) -> bool:
+    deadline = time.monotonic() + TIMEOUT_S
     while not file.exists() and time.monotonic() < deadline:
         time.sleep(0.01)
     return file.exists()
 
 
-def running(marker: str) -> list[int]:
+def find_processes(marker: str) -> list[int]:
     found = []
     for process in psutil.process_iter():
         try:
@@ -32,21 +32,21 @@ def running(marker: str) -> list[int]:
     return found
 
 
-@pytest.mark.parametrize("told", ["at once", "while it starts", "when it runs"])
-async def test_cancelling_ends_the_children_too(tmp_path: Path, told: str) -> None:
+@pytest.mark.parametrize("moment", ["immediately", "starting", "running"])
+async def test_cancellation_kills_child_processes(tmp_path: Path, moment: str) -> None:
     marker = f"60.{secrets.randbelow(10**9):09}"
     child = tmp_path / "child"
     argv = ["sh", "-c", f"sleep {marker} & echo > {child}; wait"]
-    task = asyncio.create_task(run(argv, env=dict(os.environ)))
-    if told == "while it starts":
-        # The program runs, and whoever has started it does not know it yet: the loop stands still.
+    task = asyncio.create_task(run_process(argv, env=dict(os.environ)))
+    if moment == "starting":
+        # Block the event loop, so that the process is running before run_process has its handle.
         for _ in range(2):
             await asyncio.sleep(0)
-        assert appears(child)
-    elif told == "when it runs":
-        assert await asyncio.to_thread(appears, child)
+        assert wait_for_file(child)
+    elif moment == "running":
+        assert await asyncio.to_thread(wait_for_file, child)
     task.cancel()
-    done, _ = await asyncio.wait({task}, timeout=WITHIN_S)
-    assert done, "it does not wait for the children either"
+    done, _ = await asyncio.wait({task}, timeout=TIMEOUT_S)
+    assert done, "cancellation must not wait for the children"
     assert task.cancelled()
-    assert running(marker) == []
+    assert find_processes(marker) == []

@@ -1,3 +1,5 @@
+"""Rollback of failed fetches."""
+
 import resource
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -5,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.sources.quarantine import Quarantine
+from iarnet.sources.quarantine import FetchQuarantine
 
 
 @pytest.mark.parametrize("before", [b"the boundary\n", None])
-def test_a_fetch_that_a_full_disk_ends_is_taken_back(tmp_path: Path, before: bytes | None) -> None:
-    """Without its boundary git could not read what is there already."""
+def test_rolls_back_fetch_on_full_disk(tmp_path: Path, before: bytes | None) -> None:
+    """Without the original `shallow` file, Git could not read the commits that were already fetched."""
     packs, shallow = tmp_path / "objects" / "pack", tmp_path / "shallow"
     packs.mkdir(parents=True)
     (packs / "old.pack").touch()
@@ -24,17 +26,17 @@ def test_a_fetch_that_a_full_disk_ends_is_taken_back(tmp_path: Path, before: byt
 
 
 def _fetch_until_full(repository: Path) -> None:
-    with ExitStack() as full, Quarantine(repository):
+    with ExitStack() as full, FetchQuarantine(repository):
         (repository / "objects" / "pack" / "new.pack").touch()
         (repository / "shallow.lock").write_bytes(b"another\n")
         (repository / "shallow.lock").replace(repository / "shallow")
-        full.enter_context(_no_room())
+        full.enter_context(_disk_full())
         raise InterruptedError
 
 
 @contextmanager
-def _no_room() -> Iterator[None]:
-    """Whoever writes to a file fails."""
+def _disk_full() -> Iterator[None]:
+    """Make every file write fail."""
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (0, limits[1]))
     try:

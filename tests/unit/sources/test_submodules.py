@@ -1,13 +1,15 @@
+"""Parsing of `.gitmodules` and resolution of submodule URLs."""
+
 import time
 
 import pytest
 
 from iarnet.errors import InvalidUrl
-from iarnet.sources.submodules import absolute_url, submodule_urls
-from iarnet.sources.url import parse_url
+from iarnet.sources.submodules import parse_gitmodules, resolve_submodule_url
+from iarnet.sources.url import parse_repository_url
 
 
-def test_reading() -> None:
+def test_parses_gitmodules() -> None:
     text = """
 [submodule "a"]
 \tpath = vendor/a/
@@ -23,9 +25,9 @@ def test_reading() -> None:
 [submodule "half"]
   path = d
 """
-    assert submodule_urls(text) == {"vendor/a": "../a.git", "b": "https://example.org/b"}
-    assert submodule_urls("") == {}
-    assert submodule_urls("\0\x01[[[") == {}
+    assert parse_gitmodules(text) == {"vendor/a": "../a.git", "b": "https://example.org/b"}
+    assert parse_gitmodules("") == {}
+    assert parse_gitmodules("\0\x01[[[") == {}
 
 
 @pytest.mark.parametrize(
@@ -43,19 +45,22 @@ def test_reading() -> None:
         ("git@example.org:a/b", "git@example.org:c/d", "git@example.org:c/d"),
     ],
 )
-def test_addresses(parent: str, url: str, expected: str) -> None:
-    assert absolute_url(parse_url(parent), url) == expected
+def test_resolves_submodule_urls(parent: str, url: str, expected: str) -> None:
+    assert resolve_submodule_url(parse_repository_url(parent), url) == expected
 
 
-def test_an_address_can_not_leave_its_server() -> None:
+def test_relative_url_cannot_leave_its_server() -> None:
     upwards = "../../../../../etc"
-    assert absolute_url(parse_url("https://example.org/team/shop"), upwards) == "https://example.org/etc"
+    assert (
+        resolve_submodule_url(parse_repository_url("https://example.org/team/shop"), upwards)
+        == "https://example.org/etc"
+    )
     for parent, url in (("git@example.org:team/shop", upwards), ("https://example.org/team/shop", "../..")):
         with pytest.raises(InvalidUrl):
-            absolute_url(parse_url(parent), url)
+            resolve_submodule_url(parse_repository_url(parent), url)
 
 
-def test_no_line_takes_long() -> None:
+def test_parses_long_lines_quickly() -> None:
     before = time.process_time()
-    assert submodule_urls(f'[submodule "a"]\nurl = a{" " * 30_000}b\n{" " * 100_000}path{" " * 100_000}= x \n')
+    assert parse_gitmodules(f'[submodule "a"]\nurl = a{" " * 30_000}b\n{" " * 100_000}path{" " * 100_000}= x \n')
     assert time.process_time() - before < 1

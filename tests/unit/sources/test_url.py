@@ -1,9 +1,11 @@
+"""Validation of repository URLs and ref names."""
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.errors import InvalidInput, InvalidUrl
-from iarnet.sources.url import check_ref, is_commit, parse_url
+from iarnet.sources.url import is_full_sha, parse_repository_url, validate_ref
 
 
 @pytest.mark.parametrize(
@@ -18,8 +20,8 @@ from iarnet.sources.url import check_ref, is_commit, parse_url
         ("git@example.org:/a/b.git", "ssh", "example.org", 22, "/a/b.git", "git"),
     ],
 )
-def test_what_is_allowed(text: str, scheme: str, host: str, port: int, path: str, user: str) -> None:
-    url = parse_url(text)
+def test_accepts_https_and_ssh_urls(text: str, scheme: str, host: str, port: int, path: str, user: str) -> None:
+    url = parse_repository_url(text)
     assert (url.text, url.scheme, url.host, url.port, url.path, url.user) == (text, scheme, host, port, path, user)
 
 
@@ -72,9 +74,9 @@ def test_what_is_allowed(text: str, scheme: str, host: str, port: int, path: str
         "@example.org:a",
     ],
 )
-def test_what_is_refused(text: str) -> None:
+def test_rejects_unsafe_and_malformed_urls(text: str) -> None:
     with pytest.raises(InvalidUrl) as error:
-        parse_url(text)
+        parse_repository_url(text)
     assert error.value.message
     assert error.value.hint
 
@@ -82,33 +84,39 @@ def test_what_is_refused(text: str) -> None:
 @pytest.mark.parametrize(
     "text", ["https://ghp_abc@example.org/a", "https://user:s3cret@example.org/a", "ssh://git:s3cret@example.org/a"]
 )
-def test_secrets_are_refused_and_not_repeated(text: str) -> None:
+def test_rejects_embedded_credentials_without_echoing_them(text: str) -> None:
     with pytest.raises(InvalidUrl) as error:
-        parse_url(text)
+        parse_repository_url(text)
     assert "credential" in error.value.hint
     assert "s3cret" not in str(error.value.details())
     assert "ghp_abc" not in str(error.value.details())
 
 
-def test_files_and_http_by_setting() -> None:
-    assert parse_url("/srv/a", allow_file=True).text == "file:///srv/a"
-    assert parse_url("file:///srv/a b", allow_file=True).path == "/srv/a b"
-    assert parse_url("http://example.org/a", allow_http=True).origin == "http://example.org:80"
+def test_accepts_file_and_http_when_allowed() -> None:
+    assert parse_repository_url("/srv/a", allow_file=True).text == "file:///srv/a"
+    assert parse_repository_url("file:///srv/a b", allow_file=True).path == "/srv/a b"
+    assert parse_repository_url("http://example.org/a", allow_http=True).origin == "http://example.org:80"
     for text in ("file://host/a", "file://../a", "/a\nb"):
         with pytest.raises(InvalidUrl):
-            parse_url(text, allow_file=True)
+            parse_repository_url(text, allow_file=True)
 
 
 def test_origins() -> None:
-    assert parse_url("https://example.org/a").origin == parse_url("https://example.org:443/b").origin
-    assert parse_url("https://example.org/a").origin != parse_url("https://example.org:444/a").origin
-    assert parse_url("https://[2001:db8::1]/a").origin == "https://[2001:db8::1]:443"
+    assert (
+        parse_repository_url("https://example.org/a").origin
+        == parse_repository_url("https://example.org:443/b").origin
+    )
+    assert (
+        parse_repository_url("https://example.org/a").origin
+        != parse_repository_url("https://example.org:444/a").origin
+    )
+    assert parse_repository_url("https://[2001:db8::1]/a").origin == "https://[2001:db8::1]:443"
 
 
 @given(st.text())
-def test_any_text_is_refused_or_has_a_host(text: str) -> None:
+def test_any_text_is_rejected_or_has_a_host(text: str) -> None:
     try:
-        url = parse_url(text)
+        url = parse_repository_url(text)
     except InvalidUrl:
         return
     assert url.host
@@ -119,8 +127,8 @@ def test_any_text_is_refused_or_has_a_host(text: str) -> None:
 @pytest.mark.parametrize(
     "ref", ["main", "feature/x", "v1.0", "refs/heads/main", "HEAD", "", "a-b_c", "ünï", "a" * 40]
 )
-def test_refs(ref: str) -> None:
-    assert check_ref(ref) == ref
+def test_accepts_valid_refs(ref: str) -> None:
+    assert validate_ref(ref) == ref
 
 
 @pytest.mark.parametrize(
@@ -128,12 +136,12 @@ def test_refs(ref: str) -> None:
     ["-x", "a b", "a..b", "a:b", "a~1", "a^", "a?", "a*", "[a", "a\\b", "/a", "a/", "a//b", ".a", "a/.b", "a.",
      "a.lock", "a.lock/b", "@", "a@{1}", "a\tb", "a\x7f"],
 )  # fmt: skip
-def test_names_that_no_ref_can_have(ref: str) -> None:
+def test_rejects_invalid_refs(ref: str) -> None:
     with pytest.raises(InvalidInput):
-        check_ref(ref)
+        validate_ref(ref)
 
 
-def test_commits() -> None:
-    assert is_commit("0123456789abcdefABCD" * 2)
+def test_recognizes_full_shas() -> None:
+    assert is_full_sha("0123456789abcdefABCD" * 2)
     for text in ("", "abc", "g" * 40, "a" * 39, "a" * 41, "a" * 40 + "\n"):
-        assert not is_commit(text), text
+        assert not is_full_sha(text), text

@@ -1,0 +1,228 @@
+"""A secret store that encrypts values with AES-256-GCM (NIST SP 800-38D) under one key file.
+
+The secret's name is authenticated as associated data, so a ciphertext cannot be moved to another name.
+"""
+
+import asyncio
+import base64
+import binascii
+import os
+import re
+import secrets
+import stat
+import string
+import tempfile
+from contextlib import suppress
+from pathlib import Path
+from typing import Protocol
+from urllib.parse import quote
+
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from iarnet.errors import InvalidConfig, InvalidInput, NotFound
+from iarnet.models.component import EnvVar
+
+_KEY_BYTES, _NONCE_BYTES, _FORMAT_VERSION = 32, 12, b"\x01"
+_MIN_REDACTED_LENGTH, _MIN_REDACTED_LINE = 6, 20
+_ALPHABET = string.ascii_letters + string.digits
+_PLACEHOLDER = "{secret}"
+
+
+class CiphertextStore(Protocol):
+    """Storage for encrypted values by name. Prefixes match character by character, not by path segment."""
+
+    async def put(self, name: str, ciphertext: bytes) -> None:
+        """Store a ciphertext, replacing any previous one."""
+        ...
+
+    async def get(self, name: str) -> bytes | None:
+        """Return the ciphertext, or None if the name does not exist."""
+        ...
+
+    async def delete(self, prefix: str) -> None:
+        """Delete all entries whose names start with `prefix`."""
+        ...
+
+    async def list_names(self, prefix: str) -> list[str]:
+        """List the names that start with `prefix`."""
+        ...
+
+
+class EncryptedSecretStore:
+    """A `SecretStore` that encrypts values before storing them. `key` is 32 bytes long; see `load_key`."""
+
+    def __init__(self, rows: CiphertextStore, key: bytes) -> None:
+        if len(key) != _KEY_BYTES:
+            raise InvalidConfig(
+                f"The secret encryption key is {len(key)} bytes long; expected {_KEY_BYTES}.", where="secrets"
+            )
+        self._rows, self._cipher = rows, AESGCM(key)
+        self._known_values: set[str] = set()
+        self._pattern: re.Pattern[str] | None = None
+        self._lock = asyncio.Lock()
+
+    @classmethod
+    def open(cls, rows: CiphertextStore, key_file: Path) -> "EncryptedSecretStore":
+        """Create a store with the key in `key_file`, generating the file if needed. Raises `InvalidConfig`."""
+        return cls(rows, load_key(key_file))
+
+    async def check(self) -> None:
+        """Verify the key against the stored secrets, and load them all for `redact`.
+
+        Running instances may log values that this process has not read since it started, so redaction needs all of
+        them.
+
+        Raises:
+            InvalidConfig: The stored secrets were encrypted with a different key.
+        """
+        names = await self.names()
+        for name in names[:1]:
+            await self.get(name)
+        for name in names[1:]:
+            # A corrupted secret is reported when it is used, not at startup.
+            with suppress(InvalidConfig):
+                await self.get(name)
+
+    async def put(self, name: str, value: str) -> None:
+        """Encrypt and store a secret. Raises `InvalidInput` for an invalid name."""
+        if not name or name != name.strip("/"):
+            raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
+        nonce = os.urandom(_NONCE_BYTES)
+        ciphertext = _FORMAT_VERSION + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
+        await self._rows.put(_storage_key(name), ciphertext)
+        self._register_for_redaction(value)
+
+    async def get(self, name: str) -> str:
+        """Decrypt and return a secret. Raises `NotFound`, or `InvalidConfig` if decryption fails."""
+        ciphertext = await self._rows.get(_storage_key(name))
+        if ciphertext is None:
+            hint = f"Store it first: `iarnet secrets set {name}`."
+            raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
+        value = self._decrypt(name, ciphertext)
+        self._register_for_redaction(value)
+        return value
+
+    async def ensure(self, name: str, length: int = 32) -> None:
+        """Generate a random secret unless it exists. Concurrent calls in this process generate only one."""
+        async with self._lock:
+            if await self._rows.get(_storage_key(name)) is None:
+                await self.put(name, "".join(secrets.choice(_ALPHABET) for _ in range(length)))
+
+    async def delete(self, prefix: str) -> None:
+        """Delete a secret and all secrets below it. Matches whole segments: `shop` spares `shop2/db`."""
+        if not prefix.strip("/"):
+            raise InvalidInput("Cannot delete all secrets at once.", hint="Specify an application or a secret.")
+        await self._rows.delete(_storage_key(prefix))
+
+    async def names(self, prefix: str = "") -> list[str]:
+        """List the sorted names at and below `prefix`, or all names if it is empty."""
+        return sorted(
+            name.removesuffix("/") for name in await self._rows.list_names(_storage_key(prefix) if prefix else "")
+        )
+
+    async def resolve(self, env: EnvVar) -> str | None:
+        """Return the variable's value with `{secret}` substituted, or the bare secret if it has no value."""
+        if env.secret is None:
+            return env.value
+        secret = await self.get(env.secret)
+        return secret if env.value is None else env.value.replace(_PLACEHOLDER, secret)
+
+    def redact(self, text: str) -> str:
+        """Mask known values of six or more characters, their URL-encoded forms and their long lines."""
+        if self._pattern is None and self._known_values:
+            longest_first = sorted(self._known_values, key=len, reverse=True)
+            self._pattern = re.compile("|".join(re.escape(value) for value in longest_first))
+        return self._pattern.sub("***", text) if self._pattern else text
+
+    def _decrypt(self, name: str, ciphertext: bytes) -> str:
+        nonce, rest = ciphertext[1 : 1 + _NONCE_BYTES], ciphertext[1 + _NONCE_BYTES :]
+        try:
+            if not ciphertext.startswith(_FORMAT_VERSION):
+                raise InvalidTag
+            return self._cipher.decrypt(nonce, rest, name.encode()).decode()
+        except (InvalidTag, ValueError):
+            raise InvalidConfig(
+                f"Secret {name!r} was encrypted with a different key, or is corrupted.",
+                where="secrets.key_file",
+                hint="Restore this node's previous key file, or store the secret again.",
+            ) from None
+
+    def _register_for_redaction(self, value: str) -> None:
+        lines = [
+            line for line in value.splitlines() if len(line) >= _MIN_REDACTED_LINE and not line.startswith("-----")
+        ]
+        forms = {value, quote(value, safe=""), *lines} if len(value) >= _MIN_REDACTED_LENGTH else set()
+        if not forms <= self._known_values:
+            self._known_values |= forms
+            self._pattern = None
+
+
+def _storage_key(name: str) -> str:
+    """Return the storage key of a name. The trailing slash keeps a prefix from matching a sibling name."""
+    return name.rstrip("/") + "/"
+
+
+class MemoryCiphertextStore:
+    """An in-memory `CiphertextStore`. Its contents are lost when the process exits."""
+
+    def __init__(self) -> None:
+        self._ciphertexts: dict[str, bytes] = {}
+
+    async def put(self, name: str, ciphertext: bytes) -> None:
+        """Store a ciphertext in memory."""
+        self._ciphertexts[name] = ciphertext
+
+    async def get(self, name: str) -> bytes | None:
+        """Return the ciphertext, or None if the name does not exist."""
+        return self._ciphertexts.get(name)
+
+    async def delete(self, prefix: str) -> None:
+        """Delete all entries whose names start with `prefix`."""
+        self._ciphertexts = {
+            name: ciphertext for name, ciphertext in self._ciphertexts.items() if not name.startswith(prefix)
+        }
+
+    async def list_names(self, prefix: str) -> list[str]:
+        """List the names that start with `prefix`, in insertion order."""
+        return [name for name in self._ciphertexts if name.startswith(prefix)]
+
+
+def load_key(path: Path) -> bytes:
+    """Load the base64-encoded 32-byte key, generating the file with mode 0600 if it does not exist.
+
+    Processes that start concurrently get the same key.
+
+    Raises:
+        InvalidConfig: The file is accessible to other users or does not contain a key.
+    """
+    if not path.exists():
+        _generate_key_file(path)
+    if stat.S_IMODE(path.stat().st_mode) & 0o077:
+        raise InvalidConfig(
+            f"{path} is accessible to other users.", where="secrets.key_file", hint=f"chmod 600 {path}"
+        )
+    try:
+        key = base64.b64decode(path.read_bytes().strip(), validate=True)
+    except binascii.Error:
+        key = b""
+    if len(key) != _KEY_BYTES:
+        hint = "Restore the key file. If it is lost, so are the secrets: delete the file and store them again."
+        raise InvalidConfig(f"{path} does not contain a valid key.", where="secrets.key_file", hint=hint)
+    return key
+
+
+def _generate_key_file(path: Path) -> None:
+    """Create the key file atomically: `link` fails if another process created it first."""
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    handle, name = tempfile.mkstemp(dir=path.parent)
+    with os.fdopen(handle, "wb") as file:
+        file.write(base64.b64encode(AESGCM.generate_key(bit_length=_KEY_BYTES * 8)) + b"\n")
+        file.flush()
+        os.fsync(file.fileno())
+    try:
+        os.link(name, path)
+    except FileExistsError:
+        return
+    finally:
+        os.unlink(name)
