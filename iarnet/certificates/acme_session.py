@@ -1,4 +1,4 @@
-"""One conversation with an ACME server (RFC 8555), by certbot's own client library. All calls block."""
+"""A blocking session with an ACME server (RFC 8555), built on Certbot's `acme` library."""
 
 from collections.abc import Callable
 from datetime import datetime, timedelta
@@ -14,23 +14,23 @@ from josepy.jwk import JWKEC
 
 from iarnet.errors import AuthorityError, AuthorityRefused, AuthorityUnavailable, InvalidConfig, RateLimited
 
-_NONCES = 3
-_SLICE = timedelta(seconds=1.2)
-_PAUSE_S = 3600.0
-_LONGEST_PAUSE_S = 7 * 86_400.0
+_NONCE_RETRIES = 3
+_POLL_DURATION = timedelta(seconds=1.2)
+_DEFAULT_RETRY_AFTER_S = 3600.0
+_MAX_RETRY_AFTER_S = 7 * 86_400.0
 
 T = TypeVar("T")
-Order = messages.OrderResource
+AcmeOrder = messages.OrderResource
 
 
-class _Network(ClientNetwork):
-    """A request whose nonce is no longer good has not been heard (RFC 8555, 6.5), so it does no harm to ask again.
+class _NonceRetryingNetwork(ClientNetwork):
+    """A client that retries `badNonce` errors, which is safe because the request was not processed (RFC 8555, 6.5).
 
-    The library does so once, which is too seldom where several orders go on at the same time.
+    The library retries only once, which is not enough when several orders run concurrently.
     """
 
     def post(self, *args: Any, **kwargs: Any) -> requests.Response:
-        for _ in range(_NONCES):
+        for _ in range(_NONCE_RETRIES):
             try:
                 return super().post(*args, **kwargs)
             except messages.Error as error:
@@ -40,115 +40,129 @@ class _Network(ClientNetwork):
 
 
 class AcmeSession:
-    """`key` is the account's. What the server has against a request is raised as `AuthorityError`, in its words."""
+    """A session with an ACME server under the account `key`.
 
-    def __init__(self, directory: str, key: JWKEC, ca_bundle: Path | None, answers_s: int) -> None:
+    Server errors are raised as `AuthorityError`, with the server's own message.
+    """
+
+    def __init__(self, directory: str, key: JWKEC, ca_bundle: Path | None, request_timeout_s: int) -> None:
         self._directory = directory
         self._key = key
-        trusted: Any = str(ca_bundle) if ca_bundle else True  # `requests` takes either, its user says bool
-        self._net = _Network(key, None, ES256, trusted, "iarnet", answers_s)
-        self._net.session.hooks["response"].append(self._heard)
-        self._pause_s = _PAUSE_S
+        verify: Any = str(ca_bundle) if ca_bundle else True  # `acme` declares bool, but `requests` accepts a path
+        self._net = _NonceRetryingNetwork(key, None, ES256, verify, "iarnet", request_timeout_s)
+        self._net.session.hooks["response"].append(self._record_retry_after)
+        self._retry_after_s = _DEFAULT_RETRY_AFTER_S
         self._client: ClientV2 | None = None
 
-    def enter(self, agree: bool, email: str) -> None:
-        """With an account, made when there is none for the key."""
-        directory = self._asked(lambda: ClientV2.get_directory(self._directory, self._net))
+    def register(self, agree: bool, email: str) -> None:
+        """Fetch the directory and look up the key's account, registering one if needed. Call this first."""
+        directory = self._call(lambda: ClientV2.get_directory(self._directory, self._net))
         _check_terms(directory, self._directory, agree)
         self._client = client = ClientV2(directory, self._net)
         account = messages.NewRegistration.from_data(email=email or None, terms_of_service_agreed=True)
-        self._asked(lambda: _account(client, account))
+        self._call(lambda: _ensure_account(client, account))
 
-    def order(self, request: bytes) -> Order:
-        """`request`: a certificate signing request, PEM."""
-        return self._asked(lambda: self._entered.new_order(request))
+    def create_order(self, csr: bytes) -> AcmeOrder:
+        """Create an order for a certificate signing request in PEM format."""
+        return self._call(lambda: self._registered_client.new_order(csr))
 
-    def proofs(self, order: Order) -> list[tuple[messages.ChallengeBody, str, str]]:
-        """What has to be answered, its token, and the answer. None when the server remembers an earlier proof."""
-        return [self._proof(each) for each in order.authorizations if each.body.status != messages.STATUS_VALID]
+    def pending_challenges(self, order: AcmeOrder) -> list[tuple[messages.ChallengeBody, str, str]]:
+        """Return (challenge, token, key authorization) for each pending HTTP-01 challenge.
 
-    def ready(self, challenge: messages.ChallengeBody) -> None:
-        """The answer is where the server looks for it."""
-        self._asked(lambda: self._entered.answer_challenge(challenge, challenge.chall.response(self._key)))
+        The list is empty if the server reuses an earlier authorization.
+        """
+        return [
+            self._http01_challenge(each) for each in order.authorizations if each.body.status != messages.STATUS_VALID
+        ]
 
-    def decided(self, order: Order) -> Order | None:
-        """The order as it is once the server is convinced; None while it is not, after a second."""
-        return self._asked(lambda: _within(self._entered.poll_authorizations, order))
+    def answer_challenge(self, challenge: messages.ChallengeBody) -> None:
+        """Notify the server that the challenge response is published and can be validated."""
+        self._call(lambda: self._registered_client.answer_challenge(challenge, challenge.chall.response(self._key)))
 
-    def finish(self, order: Order) -> Order:
-        """Have it signed."""
-        return self._asked(lambda: _finished(self._entered, order))
+    def poll_authorizations(self, order: AcmeOrder) -> AcmeOrder | None:
+        """Poll for about a second, and return the updated order once all its authorizations are valid, else None."""
+        return self._call(lambda: _poll_briefly(self._registered_client.poll_authorizations, order))
 
-    def chain(self, order: Order) -> str | None:
-        """PEM; None while it is not signed, after a second or two."""
-        signed = self._asked(lambda: _within(self._entered.poll_finalization, order))
+    def finalize_order(self, order: AcmeOrder) -> AcmeOrder:
+        """Request that the server sign the order's certificate."""
+        return self._call(lambda: _begin_finalization(self._registered_client, order))
+
+    def poll_certificate(self, order: AcmeOrder) -> str | None:
+        """Poll for a second or two, and return the PEM certificate chain once it is signed, else None."""
+        signed = self._call(lambda: _poll_briefly(self._registered_client.poll_finalization, order))
         return str(signed.fullchain_pem) if signed else None
 
     @property
-    def _entered(self) -> ClientV2:
-        assert self._client, "enter() comes first"
+    def _registered_client(self) -> ClientV2:
+        assert self._client, "register() must be called first"
         return self._client
 
-    def _proof(self, authorization: messages.AuthorizationResource) -> tuple[messages.ChallengeBody, str, str]:
+    def _http01_challenge(
+        self, authorization: messages.AuthorizationResource
+    ) -> tuple[messages.ChallengeBody, str, str]:
         for challenge in authorization.body.challenges:
             if isinstance(challenge.chall, challenges.HTTP01):
                 return challenge, challenge.chall.encode("token"), challenge.chall.validation(self._key)
         raise AuthorityRefused(
-            f"{self._directory} takes no proof over HTTP for {authorization.body.identifier.value}.",
-            hint="Give a certificate of your own, with --cert and --key.",
+            f"{self._directory} does not offer an HTTP-01 challenge for {authorization.body.identifier.value}.",
+            hint="Upload your own certificate with --cert and --key.",
         )
 
-    def _heard(self, response: requests.Response, **_: object) -> None:
-        after = response.headers.get("Retry-After", "")
-        self._pause_s = min(float(after), _LONGEST_PAUSE_S) if after.isdigit() else _PAUSE_S
+    def _record_retry_after(self, response: requests.Response, **_: object) -> None:
+        retry_after = response.headers.get("Retry-After", "")
+        self._retry_after_s = (
+            min(float(retry_after), _MAX_RETRY_AFTER_S) if retry_after.isdigit() else _DEFAULT_RETRY_AFTER_S
+        )
 
-    def _asked(self, ask: Callable[[], T]) -> T:
+    def _call(self, call: Callable[[], T]) -> T:
         try:
-            return ask()
+            return call()
         except errors.ValidationError as error:
-            self._refuse(*_failed(error))
+            self._raise_problems(*_challenge_errors(error))
         except errors.IssuanceError as error:
-            self._refuse(error.error)
+            self._raise_problems(error.error)
         except messages.Error as error:
-            self._refuse(error)
+            self._raise_problems(error)
         except (requests.RequestException, errors.Error, JoseError) as error:
             raise AuthorityUnavailable(
-                f"{self._directory} does not answer as an ACME server does: {_words(error)}.",
+                f"{self._directory} did not return a valid ACME response: {_describe_error(error)}.",
                 where="gateway.acme.directory",
-                hint="Is the address right, and can this machine reach and trust it (gateway.acme.ca_bundle)?",
+                hint="Check the URL, and that this machine can reach and trust the server (gateway.acme.ca_bundle).",
             ) from None
 
-    def _refuse(self, *problems: messages.Error) -> NoReturn:
-        told = "; ".join(_told(problem) for problem in problems) or "no reason given"
+    def _raise_problems(self, *problems: messages.Error) -> NoReturn:
+        details = "; ".join(_describe_problem(problem) for problem in problems) or "no reason given"
         code = next((problem.code for problem in problems if problem.code), "")
-        raise self._refusal(code, f"{self._directory} says: {told}") from None
+        raise self._to_error(code, f"{self._directory} returned an error: {details}") from None
 
-    def _refusal(self, code: str, message: str) -> AuthorityError:
+    def _to_error(self, code: str, message: str) -> AuthorityError:
         if code == "rateLimited":
             limited = RateLimited(message)
-            limited.retry_after_s = self._pause_s
+            limited.retry_after_s = self._retry_after_s
             return limited
         if code in ("serverInternal", "badNonce"):
             return AuthorityUnavailable(message)
         return AuthorityRefused(message, hint=_HINTS.get(code, ""))
 
 
-_REACHABLE = "The name must lead to this machine, and gateway.http_port be reached from outside as port 80."
+_REACHABILITY_HINT = (
+    "The domain must resolve to this machine, and gateway.http_port must be publicly reachable as port 80."
+)
 _HINTS = {
-    "connection": _REACHABLE,
-    "unauthorized": _REACHABLE,
-    "dns": "Its DNS must have an address for the name.",
-    "caa": "The DNS of the name says with CAA records who may issue certificates for it.",
-    "rejectedIdentifier": "Such names are for our own authority: certificate own.",
-    "invalidContact": "Look at gateway.acme.email.",
-    "unsupportedContact": "Look at gateway.acme.email.",
+    "connection": _REACHABILITY_HINT,
+    "unauthorized": _REACHABILITY_HINT,
+    "dns": "Add a DNS A or AAAA record for the domain.",
+    "caa": "The domain's DNS CAA records must allow this certificate authority.",
+    "rejectedIdentifier": "Use the node's internal CA for this domain (certificate: internal).",
+    "invalidContact": "Check gateway.acme.email.",
+    "unsupportedContact": "Check gateway.acme.email.",
 }
 
 
-def _within(poll: Callable[[Order, datetime], Order], order: Order) -> Order | None:
-    """One look. The library would look for a minute and a half, and a node that ends waits for its threads."""
+def _poll_briefly(poll: Callable[[AcmeOrder, datetime], AcmeOrder], order: AcmeOrder) -> AcmeOrder | None:
+    """Poll briefly. The library would block for 90 s by default, and node shutdown waits for its threads."""
     try:
-        return poll(order, datetime.now() + _SLICE)
+        return poll(order, datetime.now() + _POLL_DURATION)
     except errors.TimeoutError:
         return None
 
@@ -157,48 +171,48 @@ def _check_terms(directory: messages.Directory, address: str, agree: bool) -> No
     meta = directory.meta
     if meta.external_account_required:
         raise AuthorityRefused(
-            f"{address} gives certificates only to accounts that are made elsewhere (external account binding).",
+            f"{address} requires external account binding, which is not supported.",
             where="gateway.acme.directory",
-            hint="Choose another server, or give certificates of your own, with --cert and --key.",
+            hint="Use another ACME server, or upload your own certificates with --cert and --key.",
         )
     if not agree:
         raise InvalidConfig(
-            f"{address} asks to agree to its terms of service: {meta.terms_of_service or 'see there'}",
+            f"{address} requires you to accept its terms of service: {meta.terms_of_service or 'see its website'}",
             where="gateway.acme.agree",
-            hint="If you do: gateway.acme.agree: true",
+            hint="To accept them, set gateway.acme.agree: true.",
         )
 
 
-def _account(client: ClientV2, account: messages.NewRegistration) -> None:
+def _ensure_account(client: ClientV2, account: messages.NewRegistration) -> None:
     try:
         client.new_account(account)
-    except errors.ConflictError as known:
-        client.net.account = messages.RegistrationResource(uri=known.location, body=messages.Registration())
+    except errors.ConflictError as existing:
+        client.net.account = messages.RegistrationResource(uri=existing.location, body=messages.Registration())
 
 
-def _finished(client: ClientV2, order: Order) -> Order:
+def _begin_finalization(client: ClientV2, order: AcmeOrder) -> AcmeOrder:
     try:
         return client.begin_finalization(order)
     except messages.Error as error:
         if error.code != "orderNotReady":
             raise
-        return order  # the polls ask for it once more
+        return order  # polling retries the finalization
 
 
-def _failed(error: errors.ValidationError) -> list[messages.Error]:
+def _challenge_errors(error: errors.ValidationError) -> list[messages.Error]:
     return [each.error for a in error.failed_authzrs for each in a.body.challenges if each.error is not None]
 
 
-def _told(problem: messages.Error) -> str:
+def _describe_problem(problem: messages.Error) -> str:
     parts = [
         problem.detail or problem.description or problem.typ,
-        *(_told(each) for each in problem.subproblems or ()),
+        *(_describe_problem(each) for each in problem.subproblems or ()),
     ]
     return "; ".join(parts)
 
 
-def _words(error: Exception) -> str:
-    said = error.args[0] if error.args else ""
-    if isinstance(said, requests.Response):
-        return f"status {said.status_code}"
-    return str(getattr(said, "reason", "") or error) or type(error).__name__
+def _describe_error(error: Exception) -> str:
+    cause = error.args[0] if error.args else ""
+    if isinstance(cause, requests.Response):
+        return f"status {cause.status_code}"
+    return str(getattr(cause, "reason", "") or error) or type(error).__name__

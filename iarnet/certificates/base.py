@@ -1,28 +1,36 @@
-"""The contract of who signs certificates for names."""
+"""The interface of TLS certificate issuers."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from iarnet.models.domains import Certificate, Challenge
+from iarnet.models.domains import AcmeChallenge, Certificate
 
-Prove = Callable[[Challenge], Awaitable[None]]
-"""Returns once everybody who asks for the challenge at its host is given its answer."""
+PublishChallenge = Callable[[AcmeChallenge], Awaitable[None]]
+"""Publishes an ACME challenge, and returns once the response is served at the challenge's host."""
 
 
 @dataclass(frozen=True)
-class Pair:
-    """A certificate that has been checked, and its private key, PEM."""
+class IssuedCertificate:
+    """A validated certificate and its private key in PEM format."""
 
     certificate: Certificate
     key: str = field(repr=False)
 
 
-class Issuer(Protocol):
-    async def issue(self, host: str, prove: Prove) -> Pair:
-        """A new certificate for the host, with a new key. `prove` is called when the issuer asks for a proof.
+class CertificateIssuer(Protocol):
+    """A source of TLS certificates for domains."""
 
-        Raises `AuthorityUnavailable`, `AuthorityRefused`, `RateLimited`, and `InvalidConfig` for what the
-        configuration lacks. May be repeated without harm, but each time counts where an authority has limits.
+    async def issue(self, host: str, publish_challenge: PublishChallenge) -> IssuedCertificate:
+        """Issue a certificate for the host, with a new private key.
+
+        `publish_challenge` is called if the issuer needs proof of control over the host. Retrying is safe, but each
+        attempt counts against the certificate authority's rate limits.
+
+        Raises:
+            AuthorityUnavailable: The certificate authority could not be reached or timed out.
+            AuthorityRefused: It rejected the request.
+            RateLimited: Its rate limit was exceeded.
+            InvalidConfig: A required setting is missing.
         """
         ...

@@ -1,6 +1,6 @@
-"""Whether a chain and a key can serve a name: all that a client or Envoy would refuse, said before they do.
+"""Validation of a certificate chain and private key for a domain, before Envoy or a client can reject them.
 
-Names are compared as RFC 9525 asks: only the subject's alternative names count, and `*` stands for one part.
+Hostnames are matched according to RFC 9525: only subject alternative names count, and `*` matches one label.
 """
 
 from datetime import datetime
@@ -17,25 +17,28 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from iarnet.errors import InvalidCertificate
 from iarnet.models.domains import Certificate
 
-_SMALLEST_RSA = 2048
-_CURVES = ("secp256r1", "secp384r1", "secp521r1")
-_BROKEN = ("md5", "sha1")
-_LONGEST = 10
+_MIN_RSA_BITS = 2048
+_SUPPORTED_CURVES = ("secp256r1", "secp384r1", "secp521r1")
+_INSECURE_HASHES = ("md5", "sha1")
+_MAX_CHAIN_LENGTH = 10
 _CHAIN, _KEY = "chain", "key"
 
 
-def check_given(chain_pem: str, key_pem: str, host: str, now: datetime) -> Certificate:
-    """The certificate as it is recorded: nothing but the certificates of `chain_pem` is in it.
+def validate_certificate(chain_pem: str, key_pem: str, host: str, now: datetime) -> Certificate:
+    """Validate a PEM certificate chain and private key for a host, and return the certificate record to store.
 
-    Raises `InvalidCertificate`; its `where` is `chain` or `key`.
+    The record contains only the certificates from `chain_pem`; any other PEM content is dropped.
+
+    Raises:
+        InvalidCertificate: A check failed. Its `where` is `chain` or `key`.
     """
-    chain = _chain(chain_pem)
+    chain = _parse_chain(chain_pem)
     leaf = chain[0]
-    _check_key(_private_key(key_pem), chain)
+    _check_key(_parse_private_key(key_pem), chain)
     _check_names(leaf, host)
     _check_purpose(leaf)
     for certificate in chain:
-        _check_time(certificate, now)
+        _check_validity_period(certificate, now)
     _check_order(chain)
     return Certificate(
         host=host,
@@ -47,25 +50,26 @@ def check_given(chain_pem: str, key_pem: str, host: str, now: datetime) -> Certi
     )
 
 
-def _chain(pem: str) -> list[x509.Certificate]:
+def _parse_chain(pem: str) -> list[x509.Certificate]:
     try:
         chain = x509.load_pem_x509_certificates(pem.encode())
     except ValueError:
         raise InvalidCertificate(
-            "There is no certificate in PEM form in it.",
+            "The chain contains no PEM certificate.",
             where=_CHAIN,
-            hint="It begins with -----BEGIN CERTIFICATE-----; first the one of the name, then those of its issuers.",
+            hint="Provide the domain's certificate followed by its issuers, each starting with -----BEGIN "
+            "CERTIFICATE-----.",
         ) from None
-    if len(chain) > _LONGEST:
+    if len(chain) > _MAX_CHAIN_LENGTH:
         raise InvalidCertificate(
-            f"It holds {len(chain)} certificates: a bundle of authorities, and no chain.",
+            f"The chain contains {len(chain)} certificates, which looks like a CA bundle.",
             where=_CHAIN,
-            hint="Give the certificate of the name and those of its issuers.",
+            hint="Provide only the domain's certificate and its issuers.",
         )
     return chain
 
 
-def _private_key(pem: str) -> PrivateKeyTypes:
+def _parse_private_key(pem: str) -> PrivateKeyTypes:
     try:
         return load_pem_private_key(pem.encode(), password=None)
     except TypeError:
@@ -74,60 +78,62 @@ def _private_key(pem: str) -> PrivateKeyTypes:
         ) from None
     except (ValueError, UnsupportedAlgorithm):
         raise InvalidCertificate(
-            "There is no private key in PEM form in it.",
+            "The key contains no PEM private key.",
             where=_KEY,
-            hint="It begins with -----BEGIN PRIVATE KEY-----.",
+            hint="A PEM private key starts with -----BEGIN PRIVATE KEY-----.",
         ) from None
 
 
 def _check_key(key: PrivateKeyTypes, chain: list[x509.Certificate]) -> None:
-    ours = _public(key.public_key())
-    mine = [number for number, certificate in enumerate(chain) if _public(certificate.public_key()) == ours]
-    if not mine:
+    public_key = _public_key_der(key.public_key())
+    matching = [
+        index for index, certificate in enumerate(chain) if _public_key_der(certificate.public_key()) == public_key
+    ]
+    if not matching:
         raise InvalidCertificate(
-            f"The key does not belong to the certificate of {_subject(chain[0])}.",
+            f"The private key does not match the certificate of {_subject(chain[0])}.",
             where=_KEY,
-            hint="Give the key with which that certificate was requested.",
+            hint="Provide the key that was used to request the certificate.",
         )
-    if mine[0]:
+    if matching[0]:
         raise InvalidCertificate(
-            "The certificate to which the key belongs is not the first.",
+            "The certificate that matches the private key is not first in the chain.",
             where=_CHAIN,
-            hint="Put the certificate of the name first, and then the one that issued it.",
+            hint="Put the domain's certificate first, followed by its issuer.",
         )
     _check_strength(key)
 
 
 def _check_strength(key: PrivateKeyTypes) -> None:
-    hint = "Request a certificate for a key of P-256, or of RSA with 2048 bits or more."
+    hint = "Request a certificate for a P-256 key, or an RSA key of at least 2048 bits."
     if isinstance(key, rsa.RSAPrivateKey):
-        if key.key_size < _SMALLEST_RSA:
+        if key.key_size < _MIN_RSA_BITS:
             raise InvalidCertificate(f"An RSA key of {key.key_size} bits is too weak.", where=_KEY, hint=hint)
-    elif not isinstance(key, ec.EllipticCurvePrivateKey) or key.curve.name not in _CURVES:
-        raise InvalidCertificate("Browsers don't take keys of this kind.", where=_KEY, hint=hint)
+    elif not isinstance(key, ec.EllipticCurvePrivateKey) or key.curve.name not in _SUPPORTED_CURVES:
+        raise InvalidCertificate("Browsers don't support this key type.", where=_KEY, hint=hint)
 
 
 def _check_names(leaf: x509.Certificate, host: str) -> None:
     if host.startswith("*.") and "." not in host[2:]:
         raise InvalidCertificate(
-            f"Clients take no certificate for {host}: the * must have two parts after it.",
+            f"Clients reject certificates for {host}: a wildcard must be followed by at least two labels.",
             where=_CHAIN,
-            hint=f"Add each name by itself, or use one such as *.shop{host[1:]}.",
+            hint=f"Add each domain separately, or use a wildcard such as *.shop{host[1:]}.",
         )
     try:
         names = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
         raise InvalidCertificate(
-            "The certificate has no alternative names (SAN), and clients look at nothing else.",
+            "The certificate has no subject alternative names (SAN), which clients require.",
             where=_CHAIN,
-            hint=f"Request one with the alternative name {host}.",
+            hint=f"Request a certificate with the subject alternative name {host}.",
         ) from None
-    known = [name.lower() for name in names.get_values_for_type(x509.DNSName)]
-    if not any(_covers(name, host) for name in known):
+    dns_names = [name.lower() for name in names.get_values_for_type(x509.DNSName)]
+    if not any(_covers(name, host) for name in dns_names):
         raise InvalidCertificate(
-            f"The certificate is not for {host}, but for {', '.join(known) or 'no host at all'}.",
+            f"The certificate is not valid for {host}. It covers {', '.join(dns_names) or 'no hostnames'}.",
             where=_CHAIN,
-            hint="Give one that names this host, or add the domain under a name that it has.",
+            hint="Provide a certificate for this domain, or add a domain that the certificate covers.",
         )
 
 
@@ -139,37 +145,37 @@ def _covers(name: str, host: str) -> bool:
 
 def _check_purpose(leaf: x509.Certificate) -> None:
     try:
-        uses = leaf.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
+        usages = leaf.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     except x509.ExtensionNotFound:
-        uses = None
-    if uses is not None and ExtendedKeyUsageOID.SERVER_AUTH not in uses:
+        usages = None
+    if usages is not None and ExtendedKeyUsageOID.SERVER_AUTH not in usages:
         raise InvalidCertificate(
-            "The certificate is not meant for servers.",
+            "The certificate is not valid for server authentication.",
             where=_CHAIN,
             hint="Request one with the extended key usage serverAuth.",
         )
     algorithm = leaf.signature_hash_algorithm
-    if algorithm is not None and algorithm.name in _BROKEN:
+    if algorithm is not None and algorithm.name in _INSECURE_HASHES:
         raise InvalidCertificate(
-            f"The certificate is signed with {algorithm.name.upper()}, which clients refuse.",
+            f"The certificate is signed with {algorithm.name.upper()}, which clients reject.",
             where=_CHAIN,
             hint="Request one that is signed with SHA-256.",
         )
 
 
-def _check_time(certificate: x509.Certificate, now: datetime) -> None:
-    begin, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
-    if now < begin:
+def _check_validity_period(certificate: x509.Certificate, now: datetime) -> None:
+    not_before, not_after = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    if now < not_before:
         raise InvalidCertificate(
-            f"The certificate of {_subject(certificate)} is valid from {begin:%Y-%m-%d %H:%M} UTC on, and not yet.",
+            f"The certificate of {_subject(certificate)} is not valid until {not_before:%Y-%m-%d %H:%M} UTC.",
             where=_CHAIN,
-            hint="Look at the clock of this machine, or wait.",
+            hint="Check this machine's clock, or wait until then.",
         )
-    if now >= end:
+    if now >= not_after:
         raise InvalidCertificate(
-            f"The certificate of {_subject(certificate)} expired on {end:%Y-%m-%d %H:%M} UTC.",
+            f"The certificate of {_subject(certificate)} expired on {not_after:%Y-%m-%d %H:%M} UTC.",
             where=_CHAIN,
-            hint="Have it renewed, and give the new one.",
+            hint="Renew the certificate and upload the new one.",
         )
 
 
@@ -181,14 +187,14 @@ def _check_order(chain: list[x509.Certificate]) -> None:
             raise InvalidCertificate(
                 f"The certificate of {_subject(certificate)} was not issued by the next one, {_subject(issuer)}.",
                 where=_CHAIN,
-                hint=f"It needs the one of {certificate.issuer.rfc4514_string()} after it.",
+                hint=f"It must be followed by the certificate of {certificate.issuer.rfc4514_string()}.",
             ) from None
 
 
-def _public(key: PublicKeyTypes) -> bytes:
+def _public_key_der(key: PublicKeyTypes) -> bytes:
     return key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
 
 
 def _subject(certificate: x509.Certificate) -> str:
-    """Its names, where it has no other."""
-    return certificate.subject.rfc4514_string() or "no name"
+    """Return the certificate's subject for use in messages."""
+    return certificate.subject.rfc4514_string() or "an unnamed subject"

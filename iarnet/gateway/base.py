@@ -1,79 +1,90 @@
-"""The contract of what leads traffic to instances. One stands beside each engine that can have one."""
+"""The gateway interface: the proxy that routes traffic to instances. Each provider has at most one gateway."""
 
 from collections.abc import Sequence
 from typing import Protocol
 
 from iarnet.models.instance import Instance
-from iarnet.models.traffic import Breaker, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
 
 
 class Gateway(Protocol):
-    """Every call may be repeated without harm, is written down first, and returns once it has taken effect.
+    """A proxy that routes traffic to the instances on one provider.
 
-    All raise `GatewayUnavailable` (retryable) when the data plane does not answer in time, and `GatewayRefused` when
-    it does not accept a configuration: what was accepted last goes on.
+    Every change is idempotent, is written to the store first, and returns once it has taken effect. Every method
+    raises `GatewayUnavailable` (retryable) if the data plane does not respond in time, and `GatewayRefused` if it
+    rejects a configuration; the last accepted configuration then stays active.
     """
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
-        """Listen for these services of the app there, and for no others."""
+        """Replace the set of services that the gateway listens on for an app on a provider."""
         ...
 
     async def admit(self, instance: Instance) -> None:
-        """Send it its share of the requests to its component, at its address of now."""
+        """Add an instance to its component's load balancer, at the instance's current address."""
         ...
 
     async def suspend(self, instance: str) -> None:
-        """Send it nothing until it is admitted again. An unknown one is fine."""
+        """Stop routing to an instance until it is admitted again. Unknown instances are ignored."""
         ...
 
     async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
-        """Send it nothing new, wait until what it works on has ended or `within_s` have passed, and forget it.
+        """Stop routing new requests to an instance, wait for its in-flight requests, and remove its endpoint.
 
-        With `hold`, requests that come before its successor is admitted wait for that instead of failing.
+        Args:
+            instance: Instance name.
+            within_s: Maximum number of seconds to wait for in-flight requests.
+            hold: Queue new requests until a replacement instance is admitted, instead of failing them.
         """
         ...
 
-    async def loads(self) -> list[EndpointLoad]:
-        """What every endpoint is doing now."""
+    async def endpoint_loads(self) -> list[EndpointLoad]:
+        """Return the current connection and request counts of every endpoint."""
         ...
 
-    async def closed(self, app: str = "") -> dict[str, str]:
-        """Services whose address or host port can't be opened, and why; of all apps, or of one."""
+    async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+        """Return the bind error of each service whose address or host port can't be opened, by service name.
+
+        An empty `app` selects all apps.
+        """
         ...
 
-    async def unopened(self) -> dict[int, str]:
-        """Ports at which names are to be answered and can't be opened, and why."""
+    async def ingress_bind_errors(self) -> dict[int, str]:
+        """Return the bind error of each shared HTTP or HTTPS port that can't be opened, by port number."""
         ...
 
-    async def unanswered(self) -> dict[str, str]:
-        """Names that aren't answered as recorded, and why; "" when only a new certificate is about to be shown."""
+    async def domain_errors(self) -> dict[str, str]:
+        """Return the reason why each affected domain is not served as stored, by hostname.
+
+        The reason is empty if the domain is only waiting for a new certificate to be applied.
+        """
         ...
 
-    async def breakers(self, app: str = "") -> list[Breaker]:
-        """The limits of every service that has some; of all apps, or of one."""
+    async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
+        """Return the circuit breaker state of every service that has limits. An empty `app` selects all apps."""
         ...
 
-    async def checks(self) -> dict[str, bool]:
-        """The instances that it asks by itself whether they answer, and whether they do."""
+    async def health_check_results(self) -> dict[str, bool]:
+        """Return whether each instance that the gateway health-checks is passing, by instance name."""
         ...
 
-    async def traffic(self, app: str = "") -> list[ServiceTraffic]:
-        """What has gone through to each component that something was sent to, and by each added route; of all apps,
-        or of one.
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return traffic statistics for each component that has received traffic and for each user-defined route.
+
+        An empty `app` selects all apps.
         """
         ...
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
-        """Take over what has been changed of the app in the store, and have it take effect within that time.
+        """Apply an app's stored traffic configuration, waiting at most `within_s` seconds.
 
-        Without `app` that of all: what is refused for one of them is not raised, and keeps nothing from the others.
+        An empty `app` refreshes all apps. A rejected configuration is then not raised and does not block other apps.
         """
         ...
 
 
 class Gateways(Protocol):
-    """The gateways that this node drives."""
+    """The gateways that this node controls."""
 
     def get(self, provider_id: str) -> Gateway:
-        """Where there is none, one that leaves instances to be reached directly."""
+        """Return a provider's gateway, or a no-op gateway if its instances are reached directly."""
         ...

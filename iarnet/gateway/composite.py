@@ -1,4 +1,4 @@
-"""All gateways of a node as one, for those who ask of an application wherever it runs."""
+"""A single gateway interface over all of a node's gateways, for callers that don't know where an app runs."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -6,89 +6,124 @@ from typing import TypeVar
 
 from iarnet.errors import GatewayError
 from iarnet.gateway.base import Gateway
-from iarnet.gateway.noop import Direct
+from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
-from iarnet.models.traffic import Breaker, EndpointLoad, Service, ServiceTraffic
-from iarnet.providers.registry import LOCAL
-from iarnet.store.base import Traffic
+from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.store.base import TrafficRepository
 
 K = TypeVar("K")
 T = TypeVar("T")
 
 
-class Together:
-    """Implements `Gateway`. `gateways`: those of now, by provider. A change is passed on to whom it concerns.
+class CompositeGateway:
+    """A `Gateway` that forwards each change to the affected gateways and merges the results of queries.
 
-    `local` is the provider beside which names are answered.
+    Queries skip unavailable gateways and fail only if all of them are unavailable.
+
+    Args:
+        gateways: Returns the current gateways by provider ID.
+        traffic: The store of services and endpoints.
+        local: ID of the provider whose gateway handles every domain, wherever its app runs.
     """
 
-    def __init__(self, gateways: Callable[[], Mapping[str, Gateway]], traffic: Traffic, local: str = LOCAL) -> None:
+    def __init__(
+        self,
+        gateways: Callable[[], Mapping[str, Gateway]],
+        traffic: TrafficRepository,
+        local: str = LOCAL_PROVIDER_ID,
+    ) -> None:
         self._gateways = gateways
         self._traffic = traffic
         self._local = local
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
-        await self._of(provider_id).serve(app, provider_id, services)
+        """Set the app's services on the given provider's gateway."""
+        await self._gateway_for(provider_id).serve(app, provider_id, services)
 
     async def admit(self, instance: Instance) -> None:
-        await self._of(instance.provider_id).admit(instance)
+        """Admit the instance on its provider's gateway."""
+        await self._gateway_for(instance.provider_id).admit(instance)
 
     async def suspend(self, instance: str) -> None:
-        await asyncio.gather(*(gateway.suspend(instance) for gateway in await self._leading_to(instance)))
+        """Suspend the instance on every gateway that has an endpoint for it."""
+        await asyncio.gather(*(gateway.suspend(instance) for gateway in await self._gateways_routing_to(instance)))
 
     async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
-        leading = await self._leading_to(instance)
-        await asyncio.gather(*(gateway.drain(instance, within_s, hold=hold) for gateway in leading))
+        """Drain the instance on every gateway that has an endpoint for it."""
+        gateways = await self._gateways_routing_to(instance)
+        await asyncio.gather(*(gateway.drain(instance, within_s, hold=hold) for gateway in gateways))
 
-    async def loads(self) -> list[EndpointLoad]:
-        return _joined(await _told(gateway.loads() for gateway in self._gateways().values()))
+    async def endpoint_loads(self) -> list[EndpointLoad]:
+        """Return the endpoint loads of all reachable gateways."""
+        return _concatenate(
+            await _gather_available(gateway.endpoint_loads() for gateway in self._gateways().values())
+        )
 
-    async def breakers(self, app: str = "") -> list[Breaker]:
-        return _joined(await _told(gateway.breakers(app) for gateway in self._gateways().values()))
+    async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
+        """Return the circuit breaker states of all reachable gateways."""
+        return _concatenate(
+            await _gather_available(gateway.circuit_breakers(app) for gateway in self._gateways().values())
+        )
 
-    async def checks(self) -> dict[str, bool]:
-        return _merged(await _told(gateway.checks() for gateway in self._gateways().values()))
+    async def health_check_results(self) -> dict[str, bool]:
+        """Return the health check results of all reachable gateways."""
+        return _merge(
+            await _gather_available(gateway.health_check_results() for gateway in self._gateways().values())
+        )
 
-    async def closed(self, app: str = "") -> dict[str, str]:
-        return _merged(await _told(gateway.closed(app) for gateway in self._gateways().values()))
+    async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+        """Return the service bind errors of all reachable gateways."""
+        return _merge(
+            await _gather_available(gateway.service_bind_errors(app) for gateway in self._gateways().values())
+        )
 
-    async def unopened(self) -> dict[int, str]:
-        return _merged(await _told(gateway.unopened() for gateway in self._gateways().values()))
+    async def ingress_bind_errors(self) -> dict[int, str]:
+        """Return the HTTP and HTTPS port bind errors of all reachable gateways."""
+        return _merge(await _gather_available(gateway.ingress_bind_errors() for gateway in self._gateways().values()))
 
-    async def unanswered(self) -> dict[str, str]:
-        return _merged(await _told(gateway.unanswered() for gateway in self._gateways().values()))
+    async def domain_errors(self) -> dict[str, str]:
+        """Return the domain errors of all reachable gateways."""
+        return _merge(await _gather_available(gateway.domain_errors() for gateway in self._gateways().values()))
 
-    async def traffic(self, app: str = "") -> list[ServiceTraffic]:
-        return _joined(await _told(gateway.traffic(app) for gateway in self._gateways().values()))
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return the traffic statistics of all reachable gateways."""
+        return _concatenate(
+            await _gather_available(gateway.traffic_stats(app) for gateway in self._gateways().values())
+        )
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
-        concerned = self._gateways()
-        if app:  # its names are answered here, too
-            ids = {self._local, *(service.provider_id for service in await self._traffic.services(app))}
-            concerned = {id: gateway for id, gateway in concerned.items() if id in ids}
-        await asyncio.gather(*(gateway.refresh(app, within_s) for gateway in concerned.values()))
+        """Refresh the local gateway and those that serve the app, or all gateways if `app` is empty."""
+        affected = self._gateways()
+        if app:  # the local gateway also handles the app's domains
+            ids = {self._local, *(service.provider_id for service in await self._traffic.list_services(app))}
+            affected = {id: gateway for id, gateway in affected.items() if id in ids}
+        await asyncio.gather(*(gateway.refresh(app, within_s) for gateway in affected.values()))
 
-    def _of(self, provider_id: str) -> Gateway:
-        return self._gateways().get(provider_id, Direct())
+    def _gateway_for(self, provider_id: str) -> Gateway:
+        return self._gateways().get(provider_id, NoopGateway())
 
-    async def _leading_to(self, instance: str) -> list[Gateway]:
-        endpoints = await self._traffic.endpoints()
-        return [self._of(id) for id in {e.provider_id for e in endpoints if e.instance == instance}]
+    async def _gateways_routing_to(self, instance: str) -> list[Gateway]:
+        endpoints = await self._traffic.list_endpoints()
+        return [self._gateway_for(id) for id in {e.provider_id for e in endpoints if e.instance == instance}]
 
 
-async def _told(questions: Iterable[Awaitable[T]]) -> list[T]:
-    """By those that answer; raises what keeps them from it when none does."""
-    answers = await asyncio.gather(*questions, return_exceptions=True)
-    silent = [answer for answer in answers if isinstance(answer, BaseException)]
-    for error in silent:
-        if len(silent) == len(answers) or not isinstance(error, GatewayError):
+async def _gather_available(queries: Iterable[Awaitable[T]]) -> list[T]:
+    """Return the results of the queries that succeed.
+
+    Raises the first error if all queries fail, and any error that is not a `GatewayError`.
+    """
+    results = await asyncio.gather(*queries, return_exceptions=True)
+    errors = [result for result in results if isinstance(result, BaseException)]
+    for error in errors:
+        if len(errors) == len(results) or not isinstance(error, GatewayError):
             raise error
-    return [answer for answer in answers if not isinstance(answer, BaseException)]
+    return [result for result in results if not isinstance(result, BaseException)]
 
 
-def _merged(found: Iterable[Mapping[K, T]]) -> dict[K, T]:
-    return {key: value for each in found for key, value in each.items()}
+def _merge(mappings: Iterable[Mapping[K, T]]) -> dict[K, T]:
+    return {key: value for mapping in mappings for key, value in mapping.items()}
 
 
-def _joined(found: Iterable[Iterable[T]]) -> list[T]:
-    return [each for several in found for each in several]
+def _concatenate(lists: Iterable[Iterable[T]]) -> list[T]:
+    return [item for items in lists for item in items]

@@ -1,55 +1,69 @@
-"""Where there is no gateway."""
+"""The no-op gateway, for providers whose instances are reached without a proxy."""
 
 from collections.abc import Sequence
 
 from iarnet.models.instance import Instance
-from iarnet.models.traffic import Breaker, EndpointLoad, Service, ServiceTraffic
-from iarnet.store.base import Traffic
+from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.store.base import TrafficRepository
 
 
-class Direct:
-    """Instances are reached directly, at their own addresses and the host ports that they publish.
+class NoopGateway:
+    """A `Gateway` that proxies nothing: clients use the instances' own addresses and published host ports.
 
-    `traffic`: where a gateway that was there before may have left what it served.
+    Args:
+        traffic: The store in which a previously enabled gateway may have left services and endpoints. If given, it is
+            kept up to date.
     """
 
-    def __init__(self, traffic: Traffic | None = None) -> None:
+    def __init__(self, traffic: TrafficRepository | None = None) -> None:
         self._traffic = traffic
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
+        """Store the app's services without opening any listener."""
         if self._traffic:
-            await self._traffic.serve(app, provider_id, services)
+            await self._traffic.set_services(app, provider_id, services)
 
     async def admit(self, instance: Instance) -> None:
+        """Do nothing: the instance is reachable as soon as it runs."""
         pass
 
     async def suspend(self, instance: str) -> None:
+        """Do nothing: direct traffic can't be suspended."""
         pass
 
     async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+        """Delete the instance's stored endpoint, if any, without waiting."""
         if self._traffic:
-            await self._traffic.forget_endpoint(instance)
+            await self._traffic.delete_endpoint(instance)
 
-    async def loads(self) -> list[EndpointLoad]:
+    async def endpoint_loads(self) -> list[EndpointLoad]:
+        """Return no endpoint loads."""
         return []
 
-    async def closed(self, app: str = "") -> dict[str, str]:
+    async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+        """Return no service bind errors."""
         return {}
 
-    async def unopened(self) -> dict[int, str]:
+    async def ingress_bind_errors(self) -> dict[int, str]:
+        """Return no HTTP or HTTPS port bind errors."""
         return {}
 
-    async def unanswered(self) -> dict[str, str]:
+    async def domain_errors(self) -> dict[str, str]:
+        """Return no domain errors."""
         return {}
 
-    async def breakers(self, app: str = "") -> list[Breaker]:
+    async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
+        """Return no circuit breakers."""
         return []
 
-    async def checks(self) -> dict[str, bool]:
+    async def health_check_results(self) -> dict[str, bool]:
+        """Return no health check results."""
         return {}
 
-    async def traffic(self, app: str = "") -> list[ServiceTraffic]:
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return no traffic statistics."""
         return []
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
+        """Do nothing: there is no configuration to apply."""
         pass

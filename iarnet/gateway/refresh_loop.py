@@ -1,4 +1,4 @@
-"""What leads traffic hears of routes and weights that were changed by way of another process."""
+"""A polling loop that applies the route and weight changes that other processes write to the store."""
 
 import asyncio
 
@@ -7,20 +7,23 @@ import structlog
 from iarnet.errors import IarnetError
 from iarnet.gateway.base import Gateway
 
-_LOOK_S = 1.0
+_POLL_INTERVAL_S = 1.0
 
 log = structlog.get_logger()
 
 
-async def follow(gateway: Gateway) -> None:
-    """Until cancelled. It costs a query a second, and more only when the version has risen."""
-    problem = ""
+async def run_refresh_loop(gateway: Gateway) -> None:
+    """Refresh the gateway every second until cancelled.
+
+    Each poll costs one query unless the stored traffic version has changed. A repeated error is logged once.
+    """
+    last_error = ""
     while True:
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_POLL_INTERVAL_S)
         try:
             await gateway.refresh()
-            problem = ""
+            last_error = ""
         except IarnetError as error:
-            if error.message != problem:
-                log.warning("traffic is not led as recorded", problem=error.message)
-            problem = error.message
+            if error.message != last_error:
+                log.warning("gateway refresh failed", problem=error.message)
+            last_error = error.message

@@ -1,4 +1,4 @@
-"""Waiting for what only Envoy knows of an endpoint."""
+"""Waiting for endpoint conditions that only Envoy can observe, by polling its admin API."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -7,73 +7,81 @@ from contextlib import suppress
 import structlog
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.models.traffic import Endpoint, EndpointLoad
 
-_IDLE_S = 0.05
-_ANSWER_S = 1.0
-_WELL_S = 0.01
-_SLOW_S = 0.1
-_EJECTED_S = 2.5
-"""Somewhat longer than Envoy keeps one away that can't be connected to."""
+_IDLE_POLL_S = 0.05
+_UDP_REPLY_GRACE_S = 1.0
+_MIN_HEALTH_POLL_S = 0.01
+_MAX_HEALTH_POLL_S = 0.1
+_EJECTION_TIMEOUT_S = 2.5
+"""Slightly longer than Envoy ejects an endpoint after connection failures."""
 
 log = structlog.get_logger()
 
 
-class Waits:
-    def __init__(self, admin: Admin) -> None:
+class EndpointWaiter:
+    """Waits until an endpoint is idle, healthy or safe to drain."""
+
+    def __init__(self, admin: EnvoyAdminClient) -> None:
         self._admin = admin
 
-    async def idle(self, endpoint: Endpoint, within_s: float) -> None:
-        """Return when nothing is under way there or the time is over.
+    async def wait_until_idle(self, endpoint: Endpoint, within_s: float) -> None:
+        """Wait until the endpoint has no in-flight requests, or until the timeout expires.
 
-        The first look comes a moment later: Envoy's threads hear of a change one after the other. Of datagrams it
-        does not say what is under way: the next one of each client goes elsewhere, and answers to those before have
-        `_ANSWER_S`.
+        The first poll is delayed because Envoy's worker threads apply a change one after another. Envoy does not
+        report in-flight UDP traffic: each client's next datagram goes to another endpoint, and replies to earlier
+        ones get `_UDP_REPLY_GRACE_S`.
         """
         try:
             async with asyncio.timeout(within_s):
-                if await self._has_datagrams(endpoint):
-                    await asyncio.sleep(_ANSWER_S)
+                if await self._has_udp_service(endpoint):
+                    await asyncio.sleep(_UDP_REPLY_GRACE_S)
                 while True:
-                    await asyncio.sleep(_IDLE_S)
-                    loads = await self._loads(endpoint)
+                    await asyncio.sleep(_IDLE_POLL_S)
+                    loads = await self._component_loads(endpoint)
                     if loads is not None and not (endpoint.instance in loads and loads[endpoint.instance].requests):
                         return
         except TimeoutError:
-            log.warning("an instance is waited for no longer", instance=endpoint.instance, within_s=within_s)
+            log.warning("drain timed out", instance=endpoint.instance, within_s=within_s)
 
-    async def well(self, endpoint: Endpoint, wanted: Callable[[], bool], within_s: float) -> bool:
-        """Return when it passes Envoy's own check, which begins as soon as Envoy knows it, or False when it is not
-        `wanted` any more. Raises `TimeoutError`."""
-        pause = _WELL_S
+    async def wait_until_healthy(self, endpoint: Endpoint, is_active: Callable[[], bool], within_s: float) -> bool:
+        """Wait until the endpoint passes Envoy's health check, which starts as soon as Envoy knows the endpoint.
+
+        Returns False as soon as `is_active` does. Raises `TimeoutError`.
+        """
+        interval_s = _MIN_HEALTH_POLL_S
         async with asyncio.timeout(within_s):
-            while wanted():
-                loads = await self._loads(endpoint)
+            while is_active():
+                loads = await self._component_loads(endpoint)
                 if loads and endpoint.instance in loads and loads[endpoint.instance].healthy:
                     return True
-                await asyncio.sleep(pause)
-                pause = min(_SLOW_S, pause * 1.5)
+                await asyncio.sleep(interval_s)
+                interval_s = min(_MAX_HEALTH_POLL_S, interval_s * 1.5)
         return False
 
-    async def stands_in(self, endpoint: Endpoint, others: Collection[str]) -> None:
-        """Return when not all `others` of its component are ejected: they are about to be all there is."""
+    async def wait_for_available_peer(self, endpoint: Endpoint, others: Collection[str]) -> None:
+        """Wait briefly until one of the component's `others` is not ejected, since they are about to take all
+        traffic.
+        """
         with suppress(TimeoutError):
-            async with asyncio.timeout(_EJECTED_S):
-                while others and (loads := await self._loads(endpoint)):
+            async with asyncio.timeout(_EJECTION_TIMEOUT_S):
+                while others and (loads := await self._component_loads(endpoint)):
                     if not all(other in loads and loads[other].ejected for other in others):
                         return
-                    await asyncio.sleep(_WELL_S)
+                    await asyncio.sleep(_MIN_HEALTH_POLL_S)
 
-    async def _has_datagrams(self, endpoint: Endpoint) -> bool:
+    async def _has_udp_service(self, endpoint: Endpoint) -> bool:
         try:
-            return await self._admin.has_datagrams(endpoint.app, endpoint.component)
+            return await self._admin.has_udp_service(endpoint.app, endpoint.component)
         except GatewayUnavailable:
-            return False  # an Envoy that is not there has no sessions either
+            return False  # if Envoy is down, it has no UDP sessions
 
-    async def _loads(self, endpoint: Endpoint) -> dict[str, EndpointLoad] | None:
-        """Of its component, by instance. None while Envoy does not say: it may be starting."""
+    async def _component_loads(self, endpoint: Endpoint) -> dict[str, EndpointLoad] | None:
+        """Return the loads of the endpoint's component by instance, or None if Envoy is unavailable (it may be
+        starting).
+        """
         try:
-            return await self._admin.loads(endpoint.app, endpoint.component)
+            return await self._admin.endpoint_loads(endpoint.app, endpoint.component)
         except GatewayUnavailable:
             return None

@@ -1,4 +1,4 @@
-"""The gateway that is Envoy: each change is written to the store, made a configuration, and taken over by Envoy."""
+"""The Envoy gateway: each change is stored, translated into xDS resources, and acknowledged by Envoy."""
 
 import asyncio
 from collections.abc import Sequence
@@ -8,39 +8,42 @@ from pathlib import Path
 import structlog
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway.envoy.config.listeners import places
-from iarnet.gateway.envoy.config.resources import LISTENER, Resources, resources
-from iarnet.gateway.envoy.config.virtual_hosts import Led
-from iarnet.gateway.envoy.domains import Names
-from iarnet.gateway.envoy.endpoint_waits import Waits
-from iarnet.gateway.envoy.process.admin import Admin, Checked
-from iarnet.gateway.envoy.stats.circuit_breakers import breakers, pattern
-from iarnet.gateway.envoy.stats.health_events import Transitions
-from iarnet.gateway.envoy.stats.sampler import Meter
-from iarnet.gateway.envoy.sync_state import NOTHING, Record, Records
+from iarnet.gateway.envoy.config.listeners import listener_addresses
+from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, XdsResources, build_xds_resources
+from iarnet.gateway.envoy.config.virtual_hosts import AppResources
+from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.endpoint_waits import EndpointWaiter
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient, HealthCheckTarget
+from iarnet.gateway.envoy.stats.circuit_breakers import breaker_stats_regex, parse_circuit_breakers
+from iarnet.gateway.envoy.stats.health_events import HealthEventReader
+from iarnet.gateway.envoy.stats.sampler import TrafficSampler
+from iarnet.gateway.envoy.sync_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, GatewaySyncState
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.models.instance import Instance
-from iarnet.models.traffic import Breaker, Endpoint, EndpointLoad, Service, ServiceTraffic
-from iarnet.store.base import Traffic
+from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
+from iarnet.store.base import TrafficRepository
 
-_SETTLE_S = 10.0
+_APPLY_TIMEOUT_S = 10.0
 
 log = structlog.get_logger()
 
 
 class EnvoyGateway:
-    """Of one provider. `publish_address` is where host ports are opened, `journal` where Envoy writes what its checks
-    find, `access_log` where it writes requests."""
+    """A `Gateway` that controls the Envoy of one provider.
+
+    `publish_address` is the host address on which host ports are opened. `health_log` and `access_log` are the files
+    to which Envoy writes health check events and requests.
+    """
 
     def __init__(
         self,
-        store: Traffic,
+        store: TrafficRepository,
         provider_id: str,
         ads: AdsServer,
-        admin: Admin,
-        names: Names,
+        admin: EnvoyAdminClient,
+        domains: DomainSync,
         *,
-        journal: Path | None,
+        health_log: Path | None,
         access_log: Path | None = None,
         publish_address: str = "0.0.0.0",
     ) -> None:
@@ -48,39 +51,43 @@ class EnvoyGateway:
         self._provider_id = provider_id
         self._ads = ads
         self._admin = admin
-        self._names = names
-        self._journal = journal
-        self._transitions = Transitions(journal, admin)
-        self._waits = Waits(admin)
+        self._domains = domains
+        self._health_log = health_log
+        self._health_events = HealthEventReader(health_log, admin)
+        self._waiter = EndpointWaiter(admin)
         self._access_log = access_log
-        self._meter = Meter(admin, partial(store.services, provider_id=provider_id))
+        self._sampler = TrafficSampler(admin, partial(store.list_services, provider_id=provider_id))
         self._publish_address = publish_address
-        self._records = Records(store, provider_id, names)
+        self._state = GatewaySyncState(store, provider_id, domains)
         self._locks: dict[str, asyncio.Lock] = {}
         self._version = 0
 
     async def start(self, socket: Path) -> None:
-        """Take over all that is recorded, and only then listen for Envoy: it would drop what it isn't told."""
-        self._version = await self._store.version()
-        for app, record in (await self._records.read_all()).items():
-            self._records.remember(app, record)
-            self._names.begin(app, self._led(record), named=record.named)
-            await asyncio.sleep(0)  # a thousand apps take half a second, and others have work, too
-        await self._names.start()
+        """Load the stored configuration, then start the xDS server on `socket`.
+
+        The order matters: a running Envoy drops every resource that the server does not know.
+        """
+        self._version = await self._store.get_version()
+        for app, config in (await self._state.read_all()).items():
+            self._state.mark_applied(app, config)
+            self._domains.preload_app(app, self._app_resources(config), has_domains=config.has_domains)
+            await asyncio.sleep(0)  # yield to the event loop: a thousand apps take half a second
+        await self._domains.start()
         await self._ads.start(socket)
 
     async def aclose(self) -> None:
-        """Traffic goes on."""
+        """Stop the xDS server and the admin client. Envoy keeps serving traffic."""
         await self._ads.stop()
         await self._admin.aclose()
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
+        """Store and apply the app's services. If Envoy rejects them, restore the previous ones in the store."""
         if provider_id != self._provider_id:
             return
         async with self._lock(app):
-            before = await self._records.read(app)
-            self._resources(before._replace(services=tuple(services)))
-            await self._store.serve(app, provider_id, services)
+            before = await self._state.read(app)
+            self._xds_resources(before._replace(services=tuple(services)))
+            await self._store.set_services(app, provider_id, services)
             try:
                 await self._apply(app)
             except GatewayRefused:
@@ -88,217 +95,242 @@ class EnvoyGateway:
                 raise
 
     async def admit(self, instance: Instance) -> None:
+        """Add the instance's endpoint, wait for Envoy's health check, and remove the held endpoints it replaces."""
         if instance.provider_id != self._provider_id or not instance.address:
             return
         async with self._lock(instance.app):
-            record = await self._records.read(instance.app)
-            services = [service for service in record.services if service.component == instance.component]
+            config = await self._state.read(instance.app)
+            services = [service for service in config.services if service.component == instance.component]
             if not services:
                 return
-            before = {e.instance: e for e in record.endpoints if e.component == instance.component}
-            endpoint = _endpoint(instance, before.pop(instance.name, None))
+            before = {e.instance: e for e in config.endpoints if e.component == instance.component}
+            endpoint = _build_endpoint(instance, before.pop(instance.name, None))
             await self._store.put_endpoint(endpoint)
-            # Not read again: with many components that is most of what it costs.
-            await self._apply(instance.app, record.having(endpoint))
-        if all([await self._passes(endpoint, service) for service in services if service.health]):
-            await self._replaced([e for e in before.values() if e.state == "held"])
+            # Reuse the record: with many components, reading it is most of the cost.
+            await self._apply(instance.app, config.with_endpoint(endpoint))
+        if all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
+            await self._remove_held([e for e in before.values() if e.state == "held"])
 
     async def suspend(self, instance: str) -> None:
-        """What drains or is held gets nothing new already."""
+        """Mark an active endpoint as suspended. Draining and held endpoints already receive no new requests."""
         if (app := await self._app_of(instance)) is None:
             return
         async with self._lock(app):
-            record = await self._records.read(app)
-            endpoint = next((e for e in record.endpoints if e.instance == instance), None)
+            config = await self._state.read(app)
+            endpoint = next((e for e in config.endpoints if e.instance == instance), None)
             if endpoint and endpoint.state == "active":
                 await self._store.set_endpoint_state(instance, "suspended")
-                await self._apply(app, record.having(endpoint.model_copy(update={"state": "suspended"})))
+                await self._apply(app, config.with_endpoint(endpoint.model_copy(update={"state": "suspended"})))
 
     async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+        """Mark the endpoint as draining or held and wait until it is idle. Remove it unless it is held."""
         if (app := await self._app_of(instance)) is None:
             return
         async with self._lock(app):
-            endpoint = await self._records.endpoint(app, instance)
+            endpoint = await self._state.read_endpoint(app, instance)
             if endpoint is None:
                 return
-            await self._waits.stands_in(endpoint, await self._beside(endpoint))
+            await self._waiter.wait_for_available_peer(endpoint, await self._active_peers(endpoint))
             await self._store.set_endpoint_state(instance, "held" if hold else "draining")
-            await self._lead_away(endpoint)
+            await self._reroute_before_drain(endpoint)
             await self._apply(app)
-        await self._waits.idle(endpoint, within_s)
+        await self._waiter.wait_until_idle(endpoint, within_s)
         if hold:
             return
         async with self._lock(app):
-            endpoint = await self._records.endpoint(app, instance)
+            endpoint = await self._state.read_endpoint(app, instance)
             if endpoint is None or endpoint.state != "draining":
                 return  # admitted again, or drained by another call
-            await self._store.forget_endpoint(instance)
+            await self._store.delete_endpoint(instance)
             await self._apply(app)
 
-    async def loads(self) -> list[EndpointLoad]:
-        return [load for _, load in sorted((await self._admin.loads()).items())]
+    async def endpoint_loads(self) -> list[EndpointLoad]:
+        """Return the endpoint loads from Envoy's admin API, sorted by instance."""
+        return [load for _, load in sorted((await self._admin.endpoint_loads()).items())]
 
-    async def breakers(self, app: str = "") -> list[Breaker]:
-        records = [self._records.of(app)] if app else self._records.known.values()
-        bounded = [service for record in records for service in record.services if service.limits]
-        return breakers(await self._admin.stats(pattern(app)), bounded) if bounded else []
+    async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
+        """Return the circuit breaker states from Envoy's stats. Envoy is not queried if no service has limits."""
+        configs = [self._state.get_applied(app)] if app else self._state.applied.values()
+        limited = [service for config in configs for service in config.services if service.limits]
+        return parse_circuit_breakers(await self._admin.stats(breaker_stats_regex(app)), limited) if limited else []
 
-    async def traffic(self, app: str = "") -> list[ServiceTraffic]:
-        return await self._meter.traffic(app)
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return traffic totals and last-minute rates from Envoy's stats."""
+        return await self._sampler.traffic_stats(app)
 
-    async def measure(self) -> None:
-        """Keep count, so that there is something to compare with; until cancelled."""
-        await self._meter.run()
+    async def run_traffic_sampler(self) -> None:
+        """Sample Envoy's stats until cancelled, so that recent rates can be computed."""
+        await self._sampler.run()
 
-    async def checks(self) -> dict[str, bool]:
-        silent = await self._transitions.silent()
+    async def health_check_results(self) -> dict[str, bool]:
+        """Return the result of Envoy's HTTP or TCP health check for each active endpoint."""
+        failing = await self._health_events.failing_targets()
         return {
-            endpoint.instance: Checked(service.name, endpoint.address) not in silent
-            for services, endpoints, *_ in self._records.known.values()
+            endpoint.instance: HealthCheckTarget(service.name, endpoint.address) not in failing
+            for services, endpoints, *_ in self._state.applied.values()
             for service in services
-            # Envoy takes a gRPC server at its first word: that ends its traffic, and is no reason to mend it yet.
+            # Envoy fails a gRPC check on the first NOT_SERVING response. That stops traffic to the instance, but does
+            # not justify a restart yet.
             if service.health and service.health.type != "grpc"
             for endpoint in endpoints
             if endpoint.component == service.component and endpoint.state == "active"
         }
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
+        """Apply the stored configuration of an app and of the domains, if it differs from the applied one."""
         if not app:
-            await self._catch_up()
+            await self._refresh_all()
             return
-        refused = None
+        rejection = None
         async with self._lock(app):
-            record = await self._records.read(app)
-            if record != self._records.of(app):
-                refused = await self._apply(app, record, within_s=within_s)
-        refused = await self._names.refresh(within_s) or refused
-        if refused:
-            raise refused
+            config = await self._state.read(app)
+            if config != self._state.get_applied(app):
+                rejection = await self._apply(app, config, within_s=within_s)
+        rejection = await self._domains.refresh(within_s) or rejection
+        if rejection:
+            raise rejection
 
-    async def closed(self, app: str = "") -> dict[str, str]:
-        records = {app: self._records.of(app)} if app else self._records.known
+    async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+        """Return an error for each service whose listener Envoy rejected."""
+        configs = {app: self._state.get_applied(app)} if app else self._state.applied
         return {
-            service.name: f"its port {place.port} is not opened: {why}"
-            for name, record in records.items()
-            if (left_out := self._ads.left_out(name))
-            for place in places(record.services, self._publish_address)
-            if (why := left_out.get((LISTENER, place.name)))
-            for service in place.services
+            service.name: f"cannot open port {bind.port}: {reason}"
+            for name, config in configs.items()
+            if (rejected := self._ads.rejected_resources(name))
+            for bind in listener_addresses(config.services, self._publish_address)
+            if (reason := rejected.get((LISTENER_TYPE, bind.name)))
+            for service in bind.services
         }
 
-    async def unopened(self) -> dict[int, str]:
-        return self._names.unopened()
+    async def ingress_bind_errors(self) -> dict[int, str]:
+        """Return an error for each ingress listener that Envoy rejected."""
+        return self._domains.ingress_bind_errors()
 
-    async def unanswered(self) -> dict[str, str]:
-        return self._names.unanswered()
+    async def domain_errors(self) -> dict[str, str]:
+        """Return an error for each domain that Envoy rejected or whose certificate is unusable or pending."""
+        return self._domains.domain_errors()
 
     def _lock(self, app: str) -> asyncio.Lock:
         return self._locks.setdefault(app, asyncio.Lock())
 
-    async def _catch_up(self) -> None:
-        """With what others have written. What is refused for one app keeps nothing from the rest."""
-        version = await self._store.version()
+    async def _refresh_all(self) -> None:
+        """Apply the changes that other processes have stored. One app's rejection does not block the others."""
+        version = await self._store.get_version()
         if version == self._version:
-            await self._names.sift(_SETTLE_S)
+            await self._domains.exclude_rejected_domains(_APPLY_TIMEOUT_S)
             return
-        stored = await self._records.read_all()
-        for app in sorted(stored.keys() | self._records.known.keys()):
-            if stored.get(app, NOTHING) != self._records.of(app):
+        stored = await self._state.read_all()
+        for app in sorted(stored.keys() | self._state.applied.keys()):
+            if stored.get(app, EMPTY_TRAFFIC_CONFIG) != self._state.get_applied(app):
                 try:
                     await self.refresh(app)
                 except GatewayRefused as error:
-                    log.warning("what is recorded is refused", app=app, problem=error.message, where=error.where)
-        await self._names.refresh(_SETTLE_S)
+                    log.warning(
+                        "stored gateway configuration rejected", app=app, problem=error.message, where=error.where
+                    )
+        await self._domains.refresh(_APPLY_TIMEOUT_S)
         self._version = version
 
-    async def _lead_away(self, endpoint: Endpoint) -> None:
-        """Routes that lead to nobody else go first: who still comes by them must not be turned away."""
-        record = await self._records.read(endpoint.app)
-        before = tuple(endpoint if e.instance == endpoint.instance else e for e in record.endpoints)
-        if record.ways() != record._replace(endpoints=before).ways():
-            led = self._led(record._replace(endpoints=before), led_by=record.endpoints)
-            await self._names.lead(endpoint.app, led, named=record.named, within_s=_SETTLE_S)
+    async def _reroute_before_drain(self, endpoint: Endpoint) -> None:
+        """Update the routes whose only backend is this endpoint before it drains, so that no request fails."""
+        config = await self._state.read(endpoint.app)
+        before = tuple(endpoint if e.instance == endpoint.instance else e for e in config.endpoints)
+        if config.resolve_routes() != config._replace(endpoints=before).resolve_routes():
+            app_resources = self._app_resources(config._replace(endpoints=before), routing_endpoints=config.endpoints)
+            await self._domains.apply_app(
+                endpoint.app, app_resources, has_domains=config.has_domains, within_s=_APPLY_TIMEOUT_S
+            )
 
     async def _apply(
-        self, app: str, record: Record | None = None, within_s: float | None = None
+        self, app: str, config: AppTrafficConfig | None = None, within_s: float | None = None
     ) -> GatewayRefused | None:
-        """Make Envoy do what is recorded of the app. Its lock is held. Gives what is refused of names alone."""
-        record = record or await self._records.read(app)
-        before = self._records.forget(app)
-        within_s = _SETTLE_S if within_s is None else within_s
-        try:
-            of_names = await self._names.lead(app, self._led(record), named=record.named, within_s=within_s)
-        except GatewayRefused:
-            self._records.remember(app, record, before)  # it would be refused again
-            raise
-        self._records.remember(app, record, before)
-        return of_names
+        """Apply the app's stored configuration; the caller holds the app's lock.
 
-    async def _restore(self, app: str, before: Record) -> None:
-        """What is recorded would be refused again with each later change of the app."""
-        await self._store.serve(app, self._provider_id, before.services)
+        A rejection that affects only domains is returned instead of raised.
+        """
+        config = config or await self._state.read(app)
+        before = self._state.pop_applied(app)
+        within_s = _APPLY_TIMEOUT_S if within_s is None else within_s
+        try:
+            domain_rejection = await self._domains.apply_app(
+                app, self._app_resources(config), has_domains=config.has_domains, within_s=within_s
+            )
+        except GatewayRefused:
+            self._state.mark_applied(app, config, before)  # retrying would be rejected again
+            raise
+        self._state.mark_applied(app, config, before)
+        return domain_rejection
+
+    async def _restore(self, app: str, before: AppTrafficConfig) -> None:
+        """Restore the app's previous services and endpoints. Otherwise every later change would be rejected too."""
+        await self._store.set_services(app, self._provider_id, before.services)
         for endpoint in before.endpoints:
             await self._store.put_endpoint(endpoint)
 
-    async def _passes(self, endpoint: Endpoint, service: Service) -> bool:
-        """Wait until Envoy sends it requests; False when it has been suspended or drained instead."""
+    async def _wait_until_healthy(self, endpoint: Endpoint, service: Service) -> bool:
+        """Wait until the endpoint passes Envoy's health check. Return False if it is suspended or drained first."""
         assert service.health
-        within_s = _SETTLE_S + service.health.timeout_s
+        within_s = _APPLY_TIMEOUT_S + service.health.timeout_s
         try:
-            passes = await self._waits.well(endpoint, lambda: self._is_active(endpoint), within_s)
+            is_healthy = await self._waiter.wait_until_healthy(endpoint, lambda: self._is_active(endpoint), within_s)
         except TimeoutError:
             raise GatewayUnavailable(
-                f"{endpoint.instance} does not pass the gateway's check of {service.name} within {within_s:g} s.",
+                f"{endpoint.instance} did not pass the gateway's health check for {service.name} within "
+                f"{within_s:g} s.",
                 where=endpoint.instance,
-                hint="A check must come to an end: give it a path whose answer does, or `type: tcp`.",
+                hint="The health check response must complete. Use a path that doesn't stream, or `type: tcp`.",
             ) from None
-        self._transitions.answers(Checked(service.name, endpoint.address))
-        return passes
+        self._health_events.mark_healthy(HealthCheckTarget(service.name, endpoint.address))
+        return is_healthy
 
-    async def _replaced(self, held: Sequence[Endpoint]) -> None:
-        """Nobody waits for their successor any more."""
+    async def _remove_held(self, held: Sequence[Endpoint]) -> None:
+        """Remove held endpoints now that their replacement is active."""
         if not held:
             return
         async with self._lock(held[0].app):
-            for endpoint in await self._records.endpoints(held[0].app):
+            for endpoint in await self._state.read_endpoints(held[0].app):
                 if endpoint in held:
-                    await self._store.forget_endpoint(endpoint.instance)
+                    await self._store.delete_endpoint(endpoint.instance)
             await self._apply(held[0].app)
 
     def _is_active(self, endpoint: Endpoint) -> bool:
-        """Unless it is known by now that it is not."""
-        known = self._records.of(endpoint.app).endpoints
+        """Return False only if the applied configuration has the endpoint in another state."""
+        known = self._state.get_applied(endpoint.app).endpoints
         return all(e.state == "active" for e in known if e.instance == endpoint.instance)
 
-    def _led(self, record: Record, led_by: Sequence[Endpoint] | None = None) -> Led:
-        return Led(record.services, self._resources(record, led_by))
+    def _app_resources(
+        self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None
+    ) -> AppResources:
+        return AppResources(config.services, self._xds_resources(config, routing_endpoints))
 
-    def _resources(self, record: Record, led_by: Sequence[Endpoint] | None = None) -> Resources:
-        return resources(
-            record.services,
-            record.endpoints,
-            record.routes,
+    def _xds_resources(
+        self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None
+    ) -> XdsResources:
+        return build_xds_resources(
+            config.services,
+            config.endpoints,
+            config.routes,
             publish_address=self._publish_address,
-            led_by=led_by,
-            named=record.named,
-            journal=self._journal,
+            routing_endpoints=routing_endpoints,
+            has_domains=config.has_domains,
+            health_log=self._health_log,
             access_log=self._access_log,
         )
 
     async def _app_of(self, instance: str) -> str | None:
-        if self._records.app_of(instance) is None:
-            await self._catch_up()
-        return self._records.app_of(instance)
+        if self._state.app_of(instance) is None:
+            await self._refresh_all()
+        return self._state.app_of(instance)
 
-    async def _beside(self, endpoint: Endpoint) -> list[str]:
-        """The other active instances of its component."""
-        beside = await self._records.endpoints(endpoint.app, endpoint.component)
-        active = (e.instance for e in beside if e.state == "active")
+    async def _active_peers(self, endpoint: Endpoint) -> list[str]:
+        """Return the other active instances of the endpoint's component."""
+        peers = await self._state.read_endpoints(endpoint.app, endpoint.component)
+        active = (e.instance for e in peers if e.state == "active")
         return [instance for instance in active if instance != endpoint.instance]
 
 
-def _endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
-    """With the weight that somebody has given it."""
+def _build_endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
+    """Build an instance's endpoint, preserving the weight of its existing one."""
     assert instance.address
     return Endpoint(
         app=instance.app,

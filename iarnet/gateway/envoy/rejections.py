@@ -1,57 +1,70 @@
-"""What Envoy refuses of names, in the words of those who have them."""
+"""Translation of Envoy's rejections (xDS NACKs) of ingress resources into user-facing errors."""
 
 from collections.abc import Iterator
 
 import structlog
 
 from iarnet.errors import GatewayRefused
-from iarnet.gateway.envoy.config.ingress_listeners import HTTP, HTTPS
-from iarnet.gateway.envoy.config.resources import LISTENER
-from iarnet.gateway.envoy.config.virtual_hosts import Ports
+from iarnet.gateway.envoy.config.ingress_listeners import HTTP_INGRESS, HTTPS_INGRESS
+from iarnet.gateway.envoy.config.resources import LISTENER_TYPE
+from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
 from iarnet.gateway.envoy.xds.server import AdsServer
 
 log = structlog.get_logger()
 
 
-class Refusals:
-    """`shared`: names that are left out of what HTTP is answered with, and why."""
+class IngressRejections:
+    """Reports the ingress ports and domains that Envoy rejected.
 
-    def __init__(self, ads: AdsServer, ports: Ports) -> None:
+    `excluded_domains` maps each domain that was removed from the shared HTTP route configuration to the reason.
+    """
+
+    def __init__(self, ads: AdsServer, ingress: IngressConfig) -> None:
         self._ads = ads
-        self._ports = {HTTPS: (ports.https, "gateway.https_port"), HTTP: (ports.http, "gateway.http_port")}
-        self._told: set[str] = set()
-        self.shared: dict[str, str] = {}
+        self._ports = {
+            HTTPS_INGRESS: (ingress.https, "gateway.https_port"),
+            HTTP_INGRESS: (ingress.http, "gateway.http_port"),
+        }
+        self._reported: set[str] = set()
+        self.excluded_domains: dict[str, str] = {}
 
-    def unopened(self) -> dict[int, str]:
-        return {self._ports[key][0]: error.message for key, error in self._closed()}
+    def ingress_bind_errors(self) -> dict[int, str]:
+        """Return the error of each ingress port that Envoy could not open, by port number."""
+        return {self._ports[key][0]: error.message for key, error in self._port_errors()}
 
-    def unanswered(self) -> dict[str, str]:
-        return {error.where: error.message for error in self._refused()}
+    def domain_errors(self) -> dict[str, str]:
+        """Return the error of each domain that Envoy rejected, by hostname."""
+        return {error.where: error.message for error in self._host_errors()}
 
-    def news(self) -> GatewayRefused | None:
-        """The first of those that have not been told yet."""
-        found = [*(error for _, error in self._closed()), *self._refused()]
-        new = [error for error in found if error.where not in self._told]
-        self._told = {error.where for error in found}
+    def report_new(self) -> GatewayRefused | None:
+        """Log the rejections that have not been reported yet, and return the first of them."""
+        errors = [*(error for _, error in self._port_errors()), *self._host_errors()]
+        new = [error for error in errors if error.where not in self._reported]
+        self._reported = {error.where for error in errors}
         for error in new:
-            log.warning("names can't be answered", problem=error.message, where=error.where)
+            log.warning("ingress configuration rejected", problem=error.message, where=error.where)
         return next(iter(new), None)
 
-    def _closed(self) -> Iterator[tuple[str, GatewayRefused]]:
-        for key, (port, setting) in self._ports.items():
-            for why in [why for (kind, _), why in self._ads.left_out(key).items() if kind == LISTENER]:
-                message = f"Port {port}, where names are answered, is not opened: {why}"
-                yield key, GatewayRefused(message, where=setting, hint=_hint(setting, why))
+    def _port_errors(self) -> Iterator[tuple[str, GatewayRefused]]:
+        for key, (port, config_key) in self._ports.items():
+            for reason in [
+                reason for (kind, _), reason in self._ads.rejected_resources(key).items() if kind == LISTENER_TYPE
+            ]:
+                message = f"Cannot open port {port}, which serves domains: {reason}"
+                yield key, GatewayRefused(message, where=config_key, hint=_port_hint(config_key, reason))
 
-    def _refused(self) -> Iterator[GatewayRefused]:
-        over_https = {name.partition("#")[2]: why for (_, name), why in self._ads.left_out(HTTPS).items()}
-        for host, why in {**self.shared, **over_https}.items():
-            if host:  # else it is the port's
-                hint = "`iarnet routes` shows what leads there: change what the reason names."
-                yield GatewayRefused(f"{host} can't be answered: {why}", where=host, hint=hint)
+    def _host_errors(self) -> Iterator[GatewayRefused]:
+        https_errors = {
+            name.partition("#")[2]: reason
+            for (_, name), reason in self._ads.rejected_resources(HTTPS_INGRESS).items()
+        }
+        for host, reason in {**self.excluded_domains, **https_errors}.items():
+            if host:  # an empty host means that the listener was rejected
+                hint = "Run `iarnet routes` to list the domain's routes, and fix the one that the error refers to."
+                yield GatewayRefused(f"{host} cannot be served: {reason}", where=host, hint=hint)
 
 
-def _hint(setting: str, why: str) -> str:
-    if "cannot bind" in why:
-        return f"Something else may hold it, or only root may open it: end that, or set {setting} to another port."
-    return "`iarnet domains` shows the names: change what the reason names."
+def _port_hint(config_key: str, reason: str) -> str:
+    if "cannot bind" in reason:
+        return f"The port may be in use or require root. Free it, or set {config_key} to another port."
+    return "Run `iarnet domains` to list the domains, and fix the one that the error refers to."

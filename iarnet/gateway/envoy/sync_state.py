@@ -1,4 +1,4 @@
-"""What is recorded of each app's traffic at one provider, and what of that its gateway has taken over."""
+"""Each app's stored traffic configuration on one provider, and the version of it that the gateway has applied."""
 
 import asyncio
 from collections import defaultdict
@@ -8,102 +8,129 @@ from typing import NamedTuple, TypeVar
 
 import structlog
 
-from iarnet.gateway.envoy.domains import Names
+from iarnet.gateway.envoy.domains import DomainSync
 from iarnet.models.traffic import Endpoint, Route, Service
-from iarnet.planning.route_resolution import Lead, Leading
-from iarnet.store.base import Traffic
+from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
+from iarnet.store.base import TrafficRepository
 
 log = structlog.get_logger()
 
-_Thing = TypeVar("_Thing", Service, Endpoint, Route)
+_AppScoped = TypeVar("_AppScoped", Service, Endpoint, Route)
 
 
-class Record(NamedTuple):
-    """All that the store has of an app's traffic here. `named`: it has domains."""
+class AppTrafficConfig(NamedTuple):
+    """An app's stored traffic configuration on one provider."""
 
     services: tuple[Service, ...]
     endpoints: tuple[Endpoint, ...]
     routes: tuple[Route, ...]
-    named: bool = False
+    has_domains: bool = False
 
-    def ways(self) -> list[Lead[Service]]:
-        leading = Leading(self.services, self.endpoints)
-        return [leading.lead(route) for route in self.routes]
+    def resolve_routes(self) -> list[ResolvedRoute[Service]]:
+        """Resolve each route against the current services and endpoints."""
+        resolver = RouteResolver(self.services, self.endpoints)
+        return [resolver.resolve(route) for route in self.routes]
 
-    def having(self, endpoint: Endpoint) -> "Record":
-        """As the store would have it with that endpoint."""
+    def with_endpoint(self, endpoint: Endpoint) -> "AppTrafficConfig":
+        """Return a copy with the endpoint added or replaced, in the order that the store returns."""
         others = (e for e in self.endpoints if e.instance != endpoint.instance)
         return self._replace(endpoints=tuple(sorted([endpoint, *others], key=lambda e: e.instance)))
 
-    def notes(self) -> set[tuple[str, str]]:
-        """Routes of components that are served nowhere, or elsewhere, are nothing to speak of."""
-        return {(lead.route.id, note) for lead in self.ways() if lead.at for note in lead.notes}
+    def route_warnings(self) -> set[tuple[str, str]]:
+        """Return (route ID, warning) pairs for routes that can't be applied as defined.
 
-
-NOTHING = Record((), (), ())
-
-
-class Records:
-    """`known` are those that have been taken over, by app."""
-
-    def __init__(self, store: Traffic, provider_id: str, names: Names) -> None:
-        self._store = store
-        self._provider_id = provider_id
-        self._names = names
-        self._known: dict[str, Record] = {}
-        self._apps: dict[str, str] = {}
-
-    @property
-    def known(self) -> Mapping[str, Record]:
-        return MappingProxyType(self._known)
-
-    def of(self, app: str) -> Record:
-        return self._known.get(app, NOTHING)
-
-    def app_of(self, instance: str) -> str | None:
-        return self._apps.get(instance)
-
-    async def read(self, app: str) -> Record:
-        found, named = await asyncio.gather(self._store.of(app, self._provider_id), self._names.has(app))
-        services, endpoints, routes = found
-        return Record(tuple(services), tuple(endpoints), tuple(routes), named)
-
-    async def read_all(self) -> dict[str, Record]:
-        services = _by_app(await self._store.services(provider_id=self._provider_id))
-        endpoints = _by_app(await self._store.endpoints(provider_id=self._provider_id))
-        routes, named = _by_app(await self._store.routes()), await self._names.apps()
+        Routes of components that this provider does not serve are ignored.
+        """
         return {
-            app: Record(
-                tuple(services.get(app, ())), tuple(endpoints.get(app, ())), tuple(routes.get(app, ())), app in named
-            )
-            for app in services.keys() | endpoints.keys() | routes.keys() | named
+            (resolved.route.id, warning)
+            for resolved in self.resolve_routes()
+            if resolved.service
+            for warning in resolved.notes
         }
 
-    async def endpoints(self, app: str, component: str = "") -> Sequence[Endpoint]:
-        """Of all its components, or of one, as they are recorded now."""
-        found = await self._store.endpoints(app, self._provider_id)
-        return [endpoint for endpoint in found if component in ("", endpoint.component)]
 
-    async def endpoint(self, app: str, instance: str) -> Endpoint | None:
-        return next((e for e in await self.endpoints(app) if e.instance == instance), None)
-
-    def remember(self, app: str, record: Record, before: Record = NOTHING) -> None:
-        self.forget(app)
-        if any(record):
-            self._known[app] = record
-        self._apps.update((endpoint.instance, app) for endpoint in record.endpoints)
-        for route, note in sorted(record.notes() - before.notes()):
-            log.warning("a route leads elsewhere than it says", app=app, route=route, why=note)
-
-    def forget(self, app: str) -> Record:
-        forgotten = self._known.pop(app, NOTHING)
-        for endpoint in forgotten.endpoints:
-            self._apps.pop(endpoint.instance, None)
-        return forgotten
+EMPTY_TRAFFIC_CONFIG = AppTrafficConfig((), (), ())
 
 
-def _by_app(things: Iterable[_Thing]) -> dict[str, list[_Thing]]:
-    found: dict[str, list[_Thing]] = defaultdict(list)
-    for thing in things:
-        found[thing.app].append(thing)
-    return found
+class GatewaySyncState:
+    """Reads app configurations from the store and tracks the ones that have been applied to Envoy."""
+
+    def __init__(self, store: TrafficRepository, provider_id: str, domains: DomainSync) -> None:
+        self._store = store
+        self._provider_id = provider_id
+        self._domains = domains
+        self._applied: dict[str, AppTrafficConfig] = {}
+        self._app_by_instance: dict[str, str] = {}
+
+    @property
+    def applied(self) -> Mapping[str, AppTrafficConfig]:
+        """The applied configurations by app name."""
+        return MappingProxyType(self._applied)
+
+    def get_applied(self, app: str) -> AppTrafficConfig:
+        """Return an app's applied configuration, which is empty if none has been applied."""
+        return self._applied.get(app, EMPTY_TRAFFIC_CONFIG)
+
+    def app_of(self, instance: str) -> str | None:
+        """Return the app whose applied configuration has an endpoint for the instance, if any."""
+        return self._app_by_instance.get(instance)
+
+    async def read(self, app: str) -> AppTrafficConfig:
+        """Read an app's configuration from the store."""
+        stored, has_domains = await asyncio.gather(
+            self._store.get_app_traffic(app, self._provider_id), self._domains.has_domains(app)
+        )
+        services, endpoints, routes = stored
+        return AppTrafficConfig(tuple(services), tuple(endpoints), tuple(routes), has_domains)
+
+    async def read_all(self) -> dict[str, AppTrafficConfig]:
+        """Read the configurations of all apps from the store, by app name."""
+        services = _group_by_app(await self._store.list_services(provider_id=self._provider_id))
+        endpoints = _group_by_app(await self._store.list_endpoints(provider_id=self._provider_id))
+        routes, apps_with_domains = (
+            _group_by_app(await self._store.list_routes()),
+            await self._domains.apps_with_domains(),
+        )
+        return {
+            app: AppTrafficConfig(
+                tuple(services.get(app, ())),
+                tuple(endpoints.get(app, ())),
+                tuple(routes.get(app, ())),
+                app in apps_with_domains,
+            )
+            for app in services.keys() | endpoints.keys() | routes.keys() | apps_with_domains
+        }
+
+    async def read_endpoints(self, app: str, component: str = "") -> Sequence[Endpoint]:
+        """Read an app's endpoints from the store, optionally for a single component."""
+        stored = await self._store.list_endpoints(app, self._provider_id)
+        return [endpoint for endpoint in stored if component in ("", endpoint.component)]
+
+    async def read_endpoint(self, app: str, instance: str) -> Endpoint | None:
+        """Read an instance's endpoint from the store, if it has one."""
+        return next((e for e in await self.read_endpoints(app) if e.instance == instance), None)
+
+    def mark_applied(
+        self, app: str, config: AppTrafficConfig, before: AppTrafficConfig = EMPTY_TRAFFIC_CONFIG
+    ) -> None:
+        """Record a configuration as applied, and log the route warnings that are new since `before`."""
+        self.pop_applied(app)
+        if any(config):
+            self._applied[app] = config
+        self._app_by_instance.update((endpoint.instance, app) for endpoint in config.endpoints)
+        for route, warning in sorted(config.route_warnings() - before.route_warnings()):
+            log.warning("route cannot be applied as defined", app=app, route=route, why=warning)
+
+    def pop_applied(self, app: str) -> AppTrafficConfig:
+        """Remove and return an app's applied configuration."""
+        removed = self._applied.pop(app, EMPTY_TRAFFIC_CONFIG)
+        for endpoint in removed.endpoints:
+            self._app_by_instance.pop(endpoint.instance, None)
+        return removed
+
+
+def _group_by_app(items: Iterable[_AppScoped]) -> dict[str, list[_AppScoped]]:
+    grouped: dict[str, list[_AppScoped]] = defaultdict(list)
+    for item in items:
+        grouped[item.app].append(item)
+    return grouped

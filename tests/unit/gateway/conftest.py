@@ -1,4 +1,4 @@
-"""A real Envoy, and instances for it on loopback addresses."""
+"""Fixtures: a real Envoy, and backend servers for it on loopback addresses."""
 
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
@@ -6,19 +6,19 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.gateway.backends import Backends
 from tests.unit.gateway.file_envoy import FileEnvoy
-from tests.unit.gateway.instances import Run
 
 
 @pytest.fixture
 async def envoy(tmp_path: Path) -> AsyncIterator[FileEnvoy]:
-    found = FileEnvoy(tmp_path)
-    yield found
-    await found.stop()
+    file_envoy = FileEnvoy(tmp_path)
+    yield file_envoy
+    await file_envoy.stop()
 
 
 @pytest.fixture
-async def run() -> AsyncIterator[Run]:
-    """Starts an instance that ends with the test."""
-    async with AsyncExitStack() as ended:
-        yield Run(ended)
+async def backends() -> AsyncIterator[Backends]:
+    """Start backend servers that are closed when the test ends."""
+    async with AsyncExitStack() as stack:
+        yield Backends(stack)

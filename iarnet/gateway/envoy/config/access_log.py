@@ -1,6 +1,6 @@
-"""A line for each request that failed, and for a share of the others, as JSON in a file that stays short.
+"""Envoy's access log: one JSON line for every failed request and for a sample of the others, with log rotation.
 
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/observability/access_log/usage
+Format reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/observability/access_log/usage
 """
 
 import asyncio
@@ -13,32 +13,32 @@ from envoy.config.accesslog.v3.accesslog_pb2 import AccessLog
 from envoy.extensions.access_loggers.file.v3.file_pb2 import FileAccessLog
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.config.typed_config import packed
-from iarnet.gateway.envoy.process.admin import Admin
+from iarnet.gateway.envoy.config.typed_config import pack_any
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 
-Kind = Literal["http", "grpc", "tcp"]
+AccessLogKind = Literal["http", "grpc", "tcp"]
 
-_SHARE = "gateway.access_log"
+_SAMPLE_RATE_KEY = "gateway.access_log"
 _MILLION = 1_000_000
 
-NAMED_APP = "%METADATA(VIRTUAL_HOST:iarnet:app)%"
-NAMED = "%METADATA(VIRTUAL_HOST:iarnet:component)%"
-"""The component that a request is for, where its virtual host has the metadata `named`."""
+APP_FROM_METADATA = "%METADATA(VIRTUAL_HOST:iarnet:app)%"
+COMPONENT_FROM_METADATA = "%METADATA(VIRTUAL_HOST:iarnet:component)%"
+"""Format operator for a request's component. The virtual host must carry `virtual_host_metadata`."""
 
-_BYTES = 16 << 20
-_OLD_FILES = 3
-_LOOK_S = 1.0
+_MAX_BYTES = 16 << 20
+_BACKUP_COUNT = 3
+_POLL_INTERVAL_S = 1.0
 
-# No query: it may hold secrets.
-_HTTP = {
+# The query string is omitted because it may contain secrets.
+_HTTP_FIELDS = {
     "route": "%ROUTE_NAME%",
     "method": "%REQ(:METHOD)%",
     "path": "%PATH(NQ)%",
     "status": "%RESPONSE_CODE%",
     "request_id": "%REQ(X-REQUEST-ID)%",
 }
-_GRPC = {**_HTTP, "grpc_status": "%GRPC_STATUS(CAMEL_STRING)%"}
-_ALL = {
+_GRPC_FIELDS = {**_HTTP_FIELDS, "grpc_status": "%GRPC_STATUS(CAMEL_STRING)%"}
+_COMMON_FIELDS = {
     "flags": "%RESPONSE_FLAGS%",
     "ms": "%DURATION%",
     "received_bytes": "%BYTES_RECEIVED%",
@@ -46,75 +46,93 @@ _ALL = {
     "instance": "%UPSTREAM_HOST_NAME%",
     "upstream": "%UPSTREAM_HOST%",
 }
-_SAMPLED = {"runtime_filter": {"runtime_key": _SHARE, "percent_sampled": {"numerator": 0, "denominator": "MILLION"}}}
-_UNREACHED = {"response_flag_filter": {"flags": ["UF", "UH", "UO", "UT", "NC", "NR", "URX"]}}
+_SAMPLED = {
+    "runtime_filter": {"runtime_key": _SAMPLE_RATE_KEY, "percent_sampled": {"numerator": 0, "denominator": "MILLION"}}
+}
+_UPSTREAM_FAILURE = {"response_flag_filter": {"flags": ["UF", "UH", "UO", "UT", "NC", "NR", "URX"]}}
 _SERVER_ERROR = {
-    # Envoy wants a key, by which the default could be changed.
+    # Envoy requires a runtime key, although the default is never overridden.
     "status_code_filter": {"comparison": {"op": "GE", "value": {"default_value": 500, "runtime_key": "unused"}}}
 }
-# Without its type, what is no call would be taken for one that failed.
-_CALL = {"header_filter": {"header": {"name": "content-type", "string_match": {"prefix": "application/grpc"}}}}
-_ERROR_STATUS = {
+# Without the content-type filter, plain HTTP requests would be logged as failed gRPC calls.
+_GRPC_REQUEST = {
+    "header_filter": {"header": {"name": "content-type", "string_match": {"prefix": "application/grpc"}}}
+}
+_GRPC_ERROR_STATUS = {
     "grpc_status_filter": {
         "statuses": ["UNKNOWN", "DEADLINE_EXCEEDED", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"]
     }
 }
-_CALL_ERROR = {"and_filter": {"filters": [_CALL, _ERROR_STATUS]}}
+_GRPC_ERROR = {"and_filter": {"filters": [_GRPC_REQUEST, _GRPC_ERROR_STATUS]}}
 
-_FIELDS: dict[Kind, dict[str, str]] = {"http": _HTTP, "grpc": _GRPC, "tcp": {}}
-_FAILED: dict[Kind, list[Any]] = {"http": [_SERVER_ERROR], "grpc": [_SERVER_ERROR, _CALL_ERROR], "tcp": []}
+_FIELDS: dict[AccessLogKind, dict[str, str]] = {"http": _HTTP_FIELDS, "grpc": _GRPC_FIELDS, "tcp": {}}
+_FAILURE_FILTERS: dict[AccessLogKind, list[Any]] = {
+    "http": [_SERVER_ERROR],
+    "grpc": [_SERVER_ERROR, _GRPC_ERROR],
+    "tcp": [],
+}
 
 log = structlog.get_logger()
 
 
-def named(component: str, app: str = "") -> dict[str, Any]:
-    """The metadata of a virtual host, for a listener that has several, of several apps where `app` is given."""
+def virtual_host_metadata(component: str, app: str = "") -> dict[str, Any]:
+    """Return the metadata that identifies a virtual host's component in the access log.
+
+    It is needed on listeners with several virtual hosts. Pass `app` if the listener is shared between apps.
+    """
     fields = {"component": component, "app": app}
     return {"filter_metadata": {"iarnet": {"fields": {k: {"string_value": v} for k, v in fields.items() if v}}}}
 
 
-def access_log(path: Path, app: str, component: str, kind: Kind) -> list[Any]:
-    """For a listener of the app. `component` may be `NAMED`. For TCP, a line is a connection."""
-    line = {"time": "%START_TIME%", "app": app, "component": component, **_FIELDS[kind], **_ALL}
-    file = FileAccessLog(path=str(path), log_format={"json_format": line})
-    chosen = {"or_filter": {"filters": [*_FAILED[kind], _UNREACHED, _SAMPLED]}}
-    return [AccessLog(name="envoy.access_loggers.file", filter=chosen, typed_config=packed(file))]
+def build_access_log(path: Path, app: str, component: str, kind: AccessLogKind) -> list[Any]:
+    """Build the access log configuration of a listener. For TCP, each line describes one connection.
 
-
-def share(value: float) -> dict[str, int]:
-    """The runtime value that says how many are sampled, 0 to 1. A change of it touches no listener."""
-    return {_SHARE: round(value * _MILLION)}
-
-
-async def set_share(admin: Admin, value: float) -> None:
-    """Until Envoy ends. Raises `GatewayUnavailable`."""
-    await admin.set_runtime(share(value))
-
-
-async def keep_short(path: Path, admin: Admin) -> None:
-    """`access.log` becomes `access.log.1` when it is long, that one `access.log.2`, and the oldest goes.
-
-    Until cancelled, whatever the machine refuses; each problem is told once.
+    `app` and `component` may be the format operators `APP_FROM_METADATA` and `COMPONENT_FROM_METADATA`.
     """
-    problem = ""
+    line = {"time": "%START_TIME%", "app": app, "component": component, **_FIELDS[kind], **_COMMON_FIELDS}
+    file = FileAccessLog(path=str(path), log_format={"json_format": line})
+    log_filter = {"or_filter": {"filters": [*_FAILURE_FILTERS[kind], _UPSTREAM_FAILURE, _SAMPLED]}}
+    return [AccessLog(name="envoy.access_loggers.file", filter=log_filter, typed_config=pack_any(file))]
+
+
+def sample_rate_runtime_value(rate: float) -> dict[str, int]:
+    """Return the Envoy runtime value that sets the access log's sample rate (0 to 1).
+
+    Using a runtime value means that changing the rate does not rebuild any listener.
+    """
+    return {_SAMPLE_RATE_KEY: round(rate * _MILLION)}
+
+
+async def set_sample_rate(admin: EnvoyAdminClient, rate: float) -> None:
+    """Set the access log's sample rate (0 to 1) until Envoy exits. Raises `GatewayUnavailable`."""
+    await admin.set_runtime(sample_rate_runtime_value(rate))
+
+
+async def run_log_rotation(path: Path, admin: EnvoyAdminClient) -> None:
+    """Rotate the access log whenever it exceeds its size limit, until cancelled.
+
+    `access.log` becomes `access.log.1`, that becomes `access.log.2`, and the oldest file is dropped. File system
+    errors don't stop the loop; a repeated error is logged once.
+    """
+    last_error = ""
     while True:
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_POLL_INTERVAL_S)
         try:
-            if path.exists() and path.stat().st_size > _BYTES:
-                await asyncio.to_thread(_turn, path)
+            if path.exists() and path.stat().st_size > _MAX_BYTES:
+                await asyncio.to_thread(_rotate, path)
             if not path.exists():
                 await admin.reopen_logs()
-            problem = ""
+            last_error = ""
         except GatewayUnavailable:
-            continue  # it opens them when it starts
+            continue  # Envoy reopens its logs when it starts
         except OSError as error:
-            if str(error) != problem:
-                log.warning("the access log can't be kept short", problem=str(error))
-            problem = str(error)
+            if str(error) != last_error:
+                log.warning("access log rotation failed", problem=str(error))
+            last_error = str(error)
 
 
-def _turn(path: Path) -> None:
-    files = [path, *(path.with_name(f"{path.name}.{n}") for n in range(1, _OLD_FILES + 1))]
+def _rotate(path: Path) -> None:
+    files = [path, *(path.with_name(f"{path.name}.{n}") for n in range(1, _BACKUP_COUNT + 1))]
     for newer, older in reversed(list(pairwise(files))):
         if newer.exists():
             newer.replace(older)

@@ -1,20 +1,24 @@
-"""What an Envoy is started with: options, and a bootstrap that leads it to us for the rest."""
+"""Envoy's command-line options and bootstrap configuration, which points it at the node's xDS server."""
 
 from pathlib import Path
 from typing import Any
 
-from iarnet.gateway.envoy.config.access_log import share
-from iarnet.gateway.envoy.process.paths import Place
+from iarnet.gateway.envoy.config.access_log import sample_rate_runtime_value
+from iarnet.gateway.envoy.process.paths import EnvoyPaths
 
-ENVIRONMENT = "GLIBC_TUNABLES=glibc.pthread.rseq=0"
-"""Envoy's allocator keeps free memory by CPU, and only by thread where glibc has registered for the kernel's
-restartable sequences before it: https://github.com/google/tcmalloc/issues/144."""
+GLIBC_TUNABLES_ENV = "GLIBC_TUNABLES=glibc.pthread.rseq=0"
+"""Stops glibc from registering restartable sequences.
+
+Otherwise Envoy's allocator can't use them and caches free memory per thread instead of per CPU:
+https://github.com/google/tcmalloc/issues/144.
+"""
 
 _FLUSH_MS = 200
-# A connection to a node that is gone fails at once on a unix socket: this is how soon a new one is found.
+# Connecting to a stopped node's Unix socket fails immediately, so the back-off decides how soon Envoy finds a
+# restarted node.
 _BACK_OFF = {"base_interval": "0.05s", "max_interval": "0.5s"}
-# Many small answers in a row are a flood to the guard against hostile servers; this one is ours.
-_NO_FLOOD = dict.fromkeys(
+# Bursts of small xDS responses trip Envoy's HTTP/2 flood protection. The xDS server is trusted, so lift the limits.
+_RELAXED_FLOOD_LIMITS = dict.fromkeys(
     (
         "max_inbound_window_update_frames_per_data_frame_sent",
         "max_consecutive_inbound_frames_with_empty_payload",
@@ -24,22 +28,25 @@ _NO_FLOOD = dict.fromkeys(
     1 << 30,
 )
 
-# By default a route with six hosts, or a cookie of 73 characters, is too much.
-_LONG_PATTERNS = dict.fromkeys(("re2.max_program_size.error_level", "re2.max_program_size.warn_level"), 1 << 20)
+# The default regex size limit rejects a route with six hosts or a 73-character cookie.
+_RELAXED_REGEX_LIMITS = dict.fromkeys(
+    ("re2.max_program_size.error_level", "re2.max_program_size.warn_level"), 1 << 20
+)
 
 
-def options(concurrency: int) -> list[str]:
+def command_line_options(concurrency: int) -> list[str]:
+    """Return Envoy's command-line options. `concurrency` is the number of worker threads; 0 means one per core."""
     return [
         *(("--concurrency", str(concurrency)) if concurrency else ("--cpuset-threads",)),
         *("--disable-hot-restart", "--log-level", "warn", "--component-log-level", "config:error"),
         *("--file-flush-interval-msec", str(_FLUSH_MS)),
-        # By default it looks through all that we send for fields that it does not know, a sixth of the time it takes.
+        # By default Envoy scans every xDS resource for unknown fields, which is a sixth of its processing time.
         "--ignore-unknown-dynamic-fields",
     ]
 
 
-def bootstrap(where: Place, access_log: float) -> dict[str, Any]:
-    """With which an Envoy starts whose sockets are there."""
+def build_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any]:
+    """Build Envoy's bootstrap configuration for the given socket paths and access log sample rate (0 to 1)."""
     ads = {
         "api_type": "DELTA_GRPC",
         "transport_api_version": "V3",
@@ -49,25 +56,30 @@ def bootstrap(where: Place, access_log: float) -> dict[str, Any]:
     from_ads = {"ads": {}, "resource_api_version": "V3"}
     return {
         "node": {"id": "gateway", "cluster": "iarnet"},
-        "admin": {"address": {"pipe": {"path": str(where.admin), "mode": 0o600}}},
+        "admin": {"address": {"pipe": {"path": str(paths.admin), "mode": 0o600}}},
         "dynamic_resources": {"ads_config": ads, "cds_config": from_ads, "lds_config": from_ads},
-        "static_resources": {"clusters": [_ads_cluster(where.ads)]},
-        "stats_config": {"stats_matcher": {"inclusion_list": {"patterns": _STATS}}},
+        "static_resources": {"clusters": [_ads_cluster(paths.ads)]},
+        "stats_config": {"stats_matcher": {"inclusion_list": {"patterns": _GLOBAL_STATS}}},
         "layered_runtime": {
             "layers": [
-                {"name": "bootstrap", "static_layer": {**share(access_log), **_LONG_PATTERNS}},
+                {
+                    "name": "bootstrap",
+                    "static_layer": {**sample_rate_runtime_value(access_log), **_RELAXED_REGEX_LIMITS},
+                },
                 {"name": "admin", "admin_layer": {}},
             ]
         },
-        # A cluster that has no traffic yet needs no counters of it, and is nothing to the threads that carry traffic.
+        # Don't allocate stats or per-worker state for a cluster until it receives traffic.
         "deferred_stat_options": {"enable_deferred_creation_stats": True},
         "cluster_manager": {"enable_deferred_cluster_creation": True},
     }
 
 
-# Clusters and listeners of apps say themselves what is kept of theirs. The counters of each endpoint are none in this
-# sense: they are always there.
-_STATS = [{"prefix": f"{prefix}."} for prefix in ("server", "cluster_manager", "listener_manager", "cluster.ads")]
+# App clusters and listeners carry their own stats matchers. Per-endpoint counters are not subject to matchers and
+# always exist.
+_GLOBAL_STATS = [
+    {"prefix": f"{prefix}."} for prefix in ("server", "cluster_manager", "listener_manager", "cluster.ads")
+]
 
 
 def _ads_cluster(path: Path) -> dict[str, Any]:
@@ -81,7 +93,7 @@ def _ads_cluster(path: Path) -> dict[str, Any]:
         "typed_extension_protocol_options": {
             options: {
                 "@type": f"type.googleapis.com/{options}",
-                "explicit_http_config": {"http2_protocol_options": _NO_FLOOD},
+                "explicit_http_config": {"http2_protocol_options": _RELAXED_FLOOD_LIMITS},
             }
         },
     }

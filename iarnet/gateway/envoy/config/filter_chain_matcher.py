@@ -1,7 +1,8 @@
-"""Who may come in by a listener, and what they are led to, as Envoy's matchers.
+"""Envoy matchers that decide which clients may connect to a listener and which filter chain handles them.
 
-A filter chain could say by itself which connections it is for. That takes Envoy 3 kB more for each listener.
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/xds/type/matcher/v3/matcher.proto and the inputs for networks.
+Per-chain `filter_chain_match` rules would also work, but cost Envoy 3 kB more per listener.
+
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/xds/type/matcher/v3/matcher.proto and the network inputs.
 """
 
 from ipaddress import ip_network
@@ -14,38 +15,45 @@ from envoy.extensions.matching.common_inputs.network.v3.network_inputs_pb2 impor
 from google.protobuf.wrappers_pb2 import StringValue
 from xds.type.matcher.v3.ip_pb2 import IPMatcher  # type: ignore[import-untyped]
 
-from iarnet.gateway.envoy.config.typed_config import extension
+from iarnet.gateway.envoy.config.typed_config import typed_extension
 
 OnMatch = dict[str, Any]
-"""An action, or another matcher."""
+"""The result of a match: an action or a nested matcher."""
 
 _QUOTE = "'"
 _CHAIN = "filter-chain-name"
 
 
-def to_chain(name: str) -> OnMatch:
-    return {"action": extension(_CHAIN, StringValue(value=name))}
+def select_filter_chain(name: str) -> OnMatch:
+    """Return the action that selects the named filter chain."""
+    return {"action": typed_extension(_CHAIN, StringValue(value=name))}
 
 
-def by_protocol(http: OnMatch, other: OnMatch | None) -> OnMatch:
-    """What is HTTP, and what is not; None turns that away. The listener must have the HTTP inspector, alone: the
-    protocols that are found come in quotes, and it finds no others."""
-    tree = {"input": extension("protocol", ApplicationProtocolInput()), "prefix_match_map": {"map": {_QUOTE: http}}}
+def match_http(http: OnMatch, other: OnMatch | None) -> OnMatch:
+    """Return a matcher that applies `http` to HTTP connections and `other` to the rest; None rejects the rest.
+
+    The HTTP inspector must be the listener's only inspector. It detects only HTTP and reports protocol names in
+    quotes, so the matcher tests for the opening quote.
+    """
+    tree = {
+        "input": typed_extension("protocol", ApplicationProtocolInput()),
+        "prefix_match_map": {"map": {_QUOTE: http}},
+    }
     return {"matcher": {"matcher_tree": tree, **({"on_no_match": other} if other else {})}}
 
 
-def from_subnet(subnet: str | None, then: OnMatch) -> OnMatch:
-    """Others are turned away. None is for everybody."""
+def match_source_subnet(subnet: str | None, then: OnMatch) -> OnMatch:
+    """Return a matcher that applies `then` to clients in `subnet` and rejects the rest; None allows all clients."""
     if subnet is None:
         return then
     network = ip_network(subnet)
-    inside = {"address_prefix": str(network.network_address), "prefix_len": {"value": network.prefixlen}}
-    ranges = IPMatcher(range_matchers=[{"ranges": [inside], "on_match": then}])
-    tree = {"input": extension("source", SourceIPInput()), "custom_match": extension("ip", ranges)}
+    cidr = {"address_prefix": str(network.network_address), "prefix_len": {"value": network.prefixlen}}
+    ranges = IPMatcher(range_matchers=[{"ranges": [cidr], "on_match": then}])
+    tree = {"input": typed_extension("source", SourceIPInput()), "custom_match": typed_extension("ip", ranges)}
     return {"matcher": {"matcher_tree": tree}}
 
 
-def matcher(found: OnMatch) -> dict[str, Any]:
-    """One that leads to an action without a condition needs no other."""
-    wrapped: dict[str, Any] = found.get("matcher") or {"on_no_match": found}
+def to_root_matcher(on_match: OnMatch) -> dict[str, Any]:
+    """Convert an action or nested matcher into a top-level matcher."""
+    wrapped: dict[str, Any] = on_match.get("matcher") or {"on_no_match": on_match}
     return wrapped

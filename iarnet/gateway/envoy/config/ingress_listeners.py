@@ -1,8 +1,9 @@
-"""Where names are answered: two listeners that all apps share, one for HTTP and one for HTTPS. Pure.
+"""Builders for the HTTP and HTTPS ingress listeners, which serve the domains of all apps. No I/O.
 
-For HTTPS each name has a filter chain of its own, so that a new one, or one that goes, touches no connection of the
-others, and its certificate comes separately, so that a renewed one touches none at all.
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/extensions/transport_sockets/tls/v3/tls.proto
+On HTTPS each domain has its own filter chain, so adding or removing a domain does not affect the connections of
+others. Certificates are delivered separately (SDS), so a renewal affects no connection at all.
+
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/extensions/transport_sockets/tls/v3/tls.proto
 """
 
 from collections import defaultdict
@@ -17,78 +18,105 @@ from envoy.extensions.filters.listener.tls_inspector.v3.tls_inspector_pb2 import
 from envoy.extensions.transport_sockets.tls.v3.secret_pb2 import Secret
 from envoy.extensions.transport_sockets.tls.v3.tls_pb2 import DownstreamTlsContext
 
-from iarnet.gateway.envoy.config.access_log import NAMED, NAMED_APP, access_log
-from iarnet.gateway.envoy.config.listeners import BALANCED, COUNTED, OPTIONS, http_connections
-from iarnet.gateway.envoy.config.resources import LISTENER, ROUTES, SECRET, Resources
-from iarnet.gateway.envoy.config.typed_config import extension
-from iarnet.gateway.envoy.config.virtual_hosts import Hosts, Ports, nobody
-from iarnet.models.domains import Challenge
+from iarnet.gateway.envoy.config.access_log import APP_FROM_METADATA, COMPONENT_FROM_METADATA, build_access_log
+from iarnet.gateway.envoy.config.listeners import (
+    EXACT_CONNECTION_BALANCE,
+    ROUTE_STATS_ONLY,
+    SOCKET_OPTIONS,
+    build_http_connection_manager,
+)
+from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, ROUTES_TYPE, SECRET_TYPE, XdsResources
+from iarnet.gateway.envoy.config.typed_config import typed_extension
+from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig, VirtualHostBuilder, build_default_host
+from iarnet.models.domains import AcmeChallenge
 
-HTTP, HTTPS = "@http", "@https"
-"""In the place of an app's name, which has no `@`."""
+HTTP_INGRESS, HTTPS_INGRESS = "@http", "@https"
+"""Pseudo app names under which the xDS server holds the ingress resources. Real app names can't contain `@`."""
 
-HANDSHAKE_S = 15
+TLS_HANDSHAKE_TIMEOUT_S = 15
 
-_NO = {"value": False}
+_FALSE = {"value": False}
 
 
 @dataclass(frozen=True)
-class Pair:
-    """A certificate with its private key, both PEM."""
+class TlsKeyPair:
+    """A certificate chain and its private key, both in PEM format."""
 
     chain: str
     key: str = field(repr=False)
 
 
-def http(hosts: Hosts, certified: Collection[str], challenges: Iterable[Challenge]) -> Resources:
-    """Nothing without a domain. `certified` are the names that HTTPS answers."""
-    if not hosts.domains:
+def build_http_ingress(
+    builder: VirtualHostBuilder, certified: Collection[str], challenges: Iterable[AcmeChallenge]
+) -> XdsResources:
+    """Build the HTTP ingress listener and its routes, or nothing if there are no domains.
+
+    `certified` holds the domains that are served over HTTPS; `challenges` are the pending ACME challenges.
+    """
+    if not builder.domains:
         return {}
-    asked: dict[str, list[Challenge]] = defaultdict(list)
+    challenges_by_host: dict[str, list[AcmeChallenge]] = defaultdict(list)
     for challenge in challenges:
-        asked[challenge.host].append(challenge)
-    name = f"{HTTP}/{hosts.ports.address}:{hosts.ports.http}/tcp"
-    known = [hosts.over_http(d, asked[d.host], certified=d.host in certified) for d in hosts.domains.values()]
-    chains = [{"name": "http", "filters": [_connections(name, hosts.ports)]}]
+        challenges_by_host[challenge.host].append(challenge)
+    name = f"{HTTP_INGRESS}/{builder.ingress.address}:{builder.ingress.http}/tcp"
+    virtual_hosts = [
+        builder.build_http_host(d, challenges_by_host[d.host], certified=d.host in certified)
+        for d in builder.domains.values()
+    ]
+    chains = [{"name": "http", "filters": [_connection_manager(name, builder.ingress)]}]
     return {
-        LISTENER: {name: _listener(name, hosts.ports.address, hosts.ports.http, chains)},
-        ROUTES: {name: routing(name, [*known, nobody(404, "No application has this name.")])},
+        LISTENER_TYPE: {name: _listener(name, builder.ingress.address, builder.ingress.http, chains)},
+        ROUTES_TYPE: {
+            name: build_ingress_routes(
+                name, [*virtual_hosts, build_default_host(404, "No application is configured for this domain.")]
+            )
+        },
     }
 
 
-def https(hosts: Hosts, pairs: Mapping[str, Pair]) -> Resources:
-    """For the names that have a certificate; the others get no handshake."""
-    listener = f"{HTTPS}/{hosts.ports.address}:{hosts.ports.https}/tcp"
-    names = {host: f"{listener}#{host}" for host in sorted(pairs)}
+def build_https_ingress(builder: VirtualHostBuilder, key_pairs: Mapping[str, TlsKeyPair]) -> XdsResources:
+    """Build the HTTPS ingress listener, routes and TLS secrets for the domains in `key_pairs`.
+
+    The TLS handshake fails for all other domains.
+    """
+    listener = f"{HTTPS_INGRESS}/{builder.ingress.address}:{builder.ingress.https}/tcp"
+    names = {host: f"{listener}#{host}" for host in sorted(key_pairs)}
     if not names:
         return {}
-    chains = [_chain(host, name, hosts.ports) for host, name in names.items()]
-    filters = [extension("envoy.filters.listener.tls_inspector", TlsInspector())]
-    routes = {name: _answered(hosts, host) for host, name in names.items()}
+    chains = [_tls_filter_chain(host, name, builder.ingress) for host, name in names.items()]
+    filters = [typed_extension("envoy.filters.listener.tls_inspector", TlsInspector())]
+    routes = {name: _https_virtual_hosts(builder, host) for host, name in names.items()}
     return {
-        LISTENER: {listener: _listener(listener, hosts.ports.address, hosts.ports.https, chains, filters)},
-        ROUTES: {name: routing(name, virtual) for name, virtual in routes.items()},
-        SECRET: {name: _secret(name, pairs[host]) for host, name in names.items()},
+        LISTENER_TYPE: {
+            listener: _listener(listener, builder.ingress.address, builder.ingress.https, chains, filters)
+        },
+        ROUTES_TYPE: {name: build_ingress_routes(name, virtual) for name, virtual in routes.items()},
+        SECRET_TYPE: {name: _secret(name, key_pairs[host]) for host, name in names.items()},
     }
 
 
-def _answered(hosts: Hosts, host: str) -> list[Any]:
-    domain = hosts.domains[host]
-    return [hosts.over_https(domain), *hosts.misdirected(domain)]
+def _https_virtual_hosts(builder: VirtualHostBuilder, host: str) -> list[Any]:
+    domain = builder.domains[host]
+    return [builder.build_https_host(domain), *builder.build_misdirected_hosts(domain)]
 
 
-def routing(name: str, hosts: Sequence[Any]) -> Any:
+def build_ingress_routes(name: str, hosts: Sequence[Any]) -> Any:
+    """Build the route configuration of an ingress listener from its virtual hosts."""
     return RouteConfiguration(
-        name=name, virtual_hosts=hosts, ignore_port_in_host_matching=True, validate_clusters=_NO
+        name=name, virtual_hosts=hosts, ignore_port_in_host_matching=True, validate_clusters=_FALSE
     )
 
 
-def _connections(routes: str, ports: Ports) -> dict[str, Any]:
-    log = access_log(ports.access_log, NAMED_APP, NAMED, "grpc") if ports.access_log else []
-    return http_connections(routes, published=True, grpc=True, log=log)
+def _connection_manager(routes: str, ingress: IngressConfig) -> dict[str, Any]:
+    log = (
+        build_access_log(ingress.access_log, APP_FROM_METADATA, COMPONENT_FROM_METADATA, "grpc")
+        if ingress.access_log
+        else []
+    )
+    return build_http_connection_manager(routes, published=True, grpc=True, log=log)
 
 
-def _chain(host: str, name: str, ports: Ports) -> dict[str, Any]:
+def _tls_filter_chain(host: str, name: str, ingress: IngressConfig) -> dict[str, Any]:
     certificate = {"name": name, "sds_config": {"ads": {}, "resource_api_version": "V3"}}
     tls = DownstreamTlsContext(
         common_tls_context={
@@ -100,26 +128,26 @@ def _chain(host: str, name: str, ports: Ports) -> dict[str, Any]:
     return {
         "name": host,
         "filter_chain_match": {"server_names": [host], "transport_protocol": "tls"},
-        "filters": [_connections(name, ports)],
-        "transport_socket": extension("envoy.transport_sockets.tls", tls),
-        "transport_socket_connect_timeout": timedelta(seconds=HANDSHAKE_S),
+        "filters": [_connection_manager(name, ingress)],
+        "transport_socket": typed_extension("envoy.transport_sockets.tls", tls),
+        "transport_socket_connect_timeout": timedelta(seconds=TLS_HANDSHAKE_TIMEOUT_S),
     }
 
 
 def _listener(name: str, address: str, port: int, chains: Sequence[Any], filters: Sequence[Any] = ()) -> Any:
     return Listener(
         name=name,
-        metadata=COUNTED,
+        metadata=ROUTE_STATS_ONLY,
         address={"socket_address": {"address": address, "port_value": port}},
-        enable_reuse_port=_NO,
-        connection_balance_config=BALANCED,
-        socket_options=OPTIONS,
+        enable_reuse_port=_FALSE,
+        connection_balance_config=EXACT_CONNECTION_BALANCE,
+        socket_options=SOCKET_OPTIONS,
         filter_chains=chains,
         listener_filters=filters,
     )
 
 
-def _secret(name: str, pair: Pair) -> Any:
+def _secret(name: str, pair: TlsKeyPair) -> Any:
     return Secret(
         name=name,
         tls_certificate={

@@ -1,6 +1,6 @@
-"""Where services are reached, as Envoy's listeners.
+"""Builders for the Envoy listeners (LDS) on which services are reached.
 
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/listener/v3/listener.proto and the filters'.
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/listener/v3/listener.proto and the filter pages.
 """
 
 import socket
@@ -24,74 +24,92 @@ from envoy.extensions.filters.udp.udp_proxy.v3.route_pb2 import Route as UdpRout
 from envoy.extensions.filters.udp.udp_proxy.v3.udp_proxy_pb2 import UdpProxyConfig
 from envoy.extensions.request_id.uuid.v3.uuid_pb2 import UuidRequestIdConfig
 
-from iarnet.gateway.envoy.config.access_log import NAMED, access_log
+from iarnet.gateway.envoy.config.access_log import COMPONENT_FROM_METADATA, build_access_log
 from iarnet.gateway.envoy.config.clusters import (
-    KEEPALIVE_AGAIN_S,
-    KEEPALIVE_S,
-    KEEPALIVE_TRIES,
+    KEEPALIVE_IDLE_S,
+    KEEPALIVE_INTERVAL_S,
+    KEEPALIVE_PROBES,
     MAX_HEADERS,
     cluster_name,
 )
-from iarnet.gateway.envoy.config.filter_chain_matcher import OnMatch, by_protocol, from_subnet, matcher, to_chain
-from iarnet.gateway.envoy.config.stats_matcher import only
-from iarnet.gateway.envoy.config.typed_config import extension, packed
+from iarnet.gateway.envoy.config.filter_chain_matcher import (
+    OnMatch,
+    match_http,
+    match_source_subnet,
+    select_filter_chain,
+    to_root_matcher,
+)
+from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
+from iarnet.gateway.envoy.config.typed_config import pack_any, typed_extension
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
-SERVER_FIRST_S = 2.0
-"""On a port for HTTP, a neighbour that is silent for so long waits for the server to speak: it is not HTTP. A busy
-machine may not keep one so long from its first request: taken for something else, it is cut off with its instance."""
+PROTOCOL_DETECTION_TIMEOUT_S = 2.0
+"""Protocol detection timeout on an internal HTTP port.
 
-SERVER_FIRST_PUBLISHED_S = 3.0
-"""Longer, as browsers open connections that they use only later."""
+A client that stays silent this long is assumed to use a server-first protocol. The value must exceed any delay of a
+busy machine: an HTTP connection misdetected as TCP is cut when its instance stops.
+"""
 
-HEADERS_S = 60
-"""For a request's headers to arrive."""
+PUBLISHED_PROTOCOL_DETECTION_TIMEOUT_S = 3.0
+"""The same timeout on a published port. It is longer because browsers open connections before they need them."""
 
-UDP_SESSION_S = 60
+REQUEST_HEADERS_TIMEOUT_S = 60
 
-TCP_TRIES = 600
-TCP_TRY_WITHIN = timedelta(milliseconds=100)
-"""30 s in all, as for HTTP. All connections of a listener share one back-off, which stays at its bound."""
 
-# By default it writes into IDs that others have made whether it has traced the request.
-_REQUEST_ID = packed(UuidRequestIdConfig(pack_trace_reason={"value": False}))
-COUNTED = only(["vhost"])
-"""Of what a listener counts, only what its routes do."""
+UDP_SESSION_TIMEOUT_S = 60
 
-BALANCED: dict[str, Any] = {"exact_balance": {}}
-"""Each thread gets as many connections as the others. By default the one that wakes first may take them all, and
-keeps them for as long as they live."""
+TCP_CONNECT_ATTEMPTS = 600
+TCP_RETRY_INTERVAL = timedelta(milliseconds=100)
+"""Together with the attempts, 30 s in total, as for HTTP. All connections of a listener share one back-off, which
+stays at its maximum.
+"""
+
+# By default Envoy encodes its tracing decision into request IDs, even those that clients supply.
+_REQUEST_ID = pack_any(UuidRequestIdConfig(pack_trace_reason={"value": False}))
+ROUTE_STATS_ONLY = stats_inclusion_metadata(["vhost"])
+"""Listener metadata that keeps only the per-route stats."""
+
+EXACT_CONNECTION_BALANCE: dict[str, Any] = {"exact_balance": {}}
+"""Spreads connections evenly over the worker threads.
+
+By default the first thread to wake may accept all of them and keeps them for their lifetime.
+"""
 
 _LARGEST_DATAGRAM = {"max_rx_datagram_size": {"value": 65535}}
-_NEVER = timedelta(0)
-_NO = {"value": False}
+_NO_TIMEOUT = timedelta(0)
+_FALSE = {"value": False}
 
-_BESIDE_EACH_OTHER = {
+_REUSE_PORT = {
     "level": socket.SOL_SOCKET,
     "name": socket.SO_REUSEPORT,
     "int_value": 1,
     "state": "STATE_PREBIND",
 }
-"""What is published listens at all addresses of the host, what serves an app at one of them, and both may want the
-same port: the kernel then gives each connection to who names its address."""
+"""Published ports bind all host addresses, internal ports bind a single one, and both may need the same port number.
 
-OPTIONS = [
-    _BESIDE_EACH_OTHER,
+The kernel then gives each connection to the socket with the most specific address.
+"""
+
+SOCKET_OPTIONS = [
+    _REUSE_PORT,
     *(
         {"level": level, "name": name, "int_value": value, "state": "STATE_LISTENING"}
         for level, name, value in (
             (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_S),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_AGAIN_S),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_TRIES),
+            (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S),
+            (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S),
+            (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES),
         )
     ),
 ]
 
 
 @dataclass(frozen=True)
-class Place:
-    """An address and port with what is behind it. Only `subnet` may use it; None is for everybody."""
+class ListenerAddress:
+    """A listener's address and port, and the services behind it.
+
+    Only clients in `subnet` may connect; None allows all.
+    """
 
     app: str
     address: str
@@ -101,68 +119,80 @@ class Place:
 
     @property
     def udp(self) -> bool:
+        """Whether the listener uses UDP."""
         return self.services[0].protocol == "udp"
 
     @property
     def http(self) -> bool:
+        """Whether the services use an HTTP-based protocol."""
         return self.services[0].protocol in HTTP_PROTOCOLS
 
     @property
     def grpc(self) -> bool:
+        """Whether any of the services uses gRPC."""
         return any(service.protocol == "grpc" for service in self.services)
 
     @property
     def name(self) -> str:
+        """The Envoy resource name: `app/address:port/transport`."""
         return f"{self.app}/{self.address}:{self.port}/{'udp' if self.udp else 'tcp'}"
 
 
-def places(services: Iterable[Service], publish_address: str) -> list[Place]:
-    """Raises `ValueError` where two services can't be told apart."""
-    found: dict[tuple[str, int, bool], list[tuple[Service, str | None]]] = defaultdict(list)
+def listener_addresses(services: Iterable[Service], publish_address: str) -> list[ListenerAddress]:
+    """Group services by the address and port they listen on, including their host ports on `publish_address`.
+
+    Raises:
+        ValueError: Two services share an address and port and can't be distinguished by hostname.
+    """
+    by_address: dict[tuple[str, int, bool], list[tuple[Service, str | None]]] = defaultdict(list)
     for service in services:
         udp = service.protocol == "udp"
-        found[service.address, service.port, udp].append((service, service.subnet))
+        by_address[service.address, service.port, udp].append((service, service.subnet))
         if service.host_port is not None:
-            found[publish_address, service.host_port, udp].append((service, None))
-    return [_place(address, port, behind) for (address, port, _), behind in found.items()]
+            by_address[publish_address, service.host_port, udp].append((service, None))
+    return [_listener_address(address, port, entries) for (address, port, _), entries in by_address.items()]
 
 
 @lru_cache(maxsize=256)
-def listener(place: Place, *, only_http: bool, log: Path | None = None) -> Any:
-    """`only_http` closes a port for HTTP to everything else, which otherwise goes to its one service as it is."""
+def build_listener(bind: ListenerAddress, *, only_http: bool, log: Path | None = None) -> Any:
+    """Build the Envoy listener for an address.
+
+    On an HTTP port with a single service, non-HTTP connections are proxied as plain TCP unless `only_http` is set.
+    `log` is the path of the access log.
+    """
     common = {
-        "name": place.name,
-        "metadata": COUNTED,
+        "name": bind.name,
+        "metadata": ROUTE_STATS_ONLY,
         "address": {
             "socket_address": {
-                "protocol": "UDP" if place.udp else "TCP",
-                "address": place.address,
-                "port_value": place.port,
+                "protocol": "UDP" if bind.udp else "TCP",
+                "address": bind.address,
+                "port_value": bind.port,
             }
         },
-        # The bridge of an app's network may come up after this.
-        "freebind": {"value": place.subnet is not None},
+        # The app network's bridge may come up after the listener.
+        "freebind": {"value": bind.subnet is not None},
     }
-    if place.udp:
+    if bind.udp:
         return Listener(
             **common,
             udp_listener_config={"downstream_socket_config": _LARGEST_DATAGRAM},
-            listener_filters=[_udp_proxy(place)],
+            listener_filters=[_udp_proxy(bind)],
         )
     return Listener(
         **common,
-        # One socket for all threads, which `connection_balance_config` is for.
-        enable_reuse_port=_NO,
-        connection_balance_config=BALANCED,
-        socket_options=OPTIONS,
-        **_chains(place, only_http=only_http, log=log),
-        **(_inspection(place) if place.http else {}),
+        # All threads share one socket; `connection_balance_config` spreads the connections.
+        enable_reuse_port=_FALSE,
+        connection_balance_config=EXACT_CONNECTION_BALANCE,
+        socket_options=SOCKET_OPTIONS,
+        **_filter_chains(bind, only_http=only_http, log=log),
+        **(_protocol_detection(bind) if bind.http else {}),
     )
 
 
-def _place(address: str, port: int, behind: list[tuple[Service, str | None]]) -> Place:
-    ordered = tuple(sorted((service for service, _ in behind), key=lambda s: s.name))
-    subnets = {subnet for _, subnet in behind}
+def _listener_address(address: str, port: int, entries: list[tuple[Service, str | None]]) -> ListenerAddress:
+    ordered = tuple(sorted((service for service, _ in entries), key=lambda s: s.name))
+    subnets = {subnet for _, subnet in entries}
     by_host = (
         len(subnets) == 1
         and None not in subnets
@@ -170,53 +200,57 @@ def _place(address: str, port: int, behind: list[tuple[Service, str | None]]) ->
         and len({s.component for s in ordered}) == len(ordered)
     )
     if len(ordered) > 1 and not by_host:
-        raise ValueError(f"{address}:{port} is wanted by {', '.join(s.name for s in ordered)}")
-    return Place(ordered[0].app, address, port, subnets.pop(), ordered)
+        raise ValueError(f"{address}:{port} is requested by several services: {', '.join(s.name for s in ordered)}")
+    return ListenerAddress(ordered[0].app, address, port, subnets.pop(), ordered)
 
 
-def _inspection(place: Place) -> dict[str, Any]:
-    # Also where no chain takes what is not HTTP: a change of chains alone leaves other connections in peace.
-    waits = SERVER_FIRST_PUBLISHED_S if place.subnet is None else SERVER_FIRST_S
+def _protocol_detection(bind: ListenerAddress) -> dict[str, Any]:
+    # Inspect even if no chain accepts non-HTTP traffic, so that adding one changes only the filter chains. Envoy
+    # applies such an update without draining other connections.
+    timeout_s = PUBLISHED_PROTOCOL_DETECTION_TIMEOUT_S if bind.subnet is None else PROTOCOL_DETECTION_TIMEOUT_S
     return {
-        "listener_filters": [extension("envoy.filters.listener.http_inspector", HttpInspector())],
-        "listener_filters_timeout": timedelta(seconds=waits),
+        "listener_filters": [typed_extension("envoy.filters.listener.http_inspector", HttpInspector())],
+        "listener_filters_timeout": timedelta(seconds=timeout_s),
         "continue_on_listener_filters_timeout": True,
     }
 
 
-def _chains(place: Place, *, only_http: bool, log: Path | None) -> dict[str, Any]:
-    other = {"name": "tcp", "filters": [_tcp_proxy(place, None if place.http else log)]}
-    if not place.http:
-        return _led(place, [other], to_chain("tcp"))
-    http = {"name": "http", "filters": [_http(place, log)]}
-    if only_http or len(place.services) > 1:
-        return _led(place, [http], by_protocol(to_chain("http"), None))
-    return _led(place, [http, other], by_protocol(to_chain("http"), to_chain("tcp")))
+def _filter_chains(bind: ListenerAddress, *, only_http: bool, log: Path | None) -> dict[str, Any]:
+    tcp = {"name": "tcp", "filters": [_tcp_proxy(bind, None if bind.http else log)]}
+    if not bind.http:
+        return _with_matcher(bind, [tcp], select_filter_chain("tcp"))
+    http = {"name": "http", "filters": [_connection_manager(bind, log)]}
+    if only_http or len(bind.services) > 1:
+        return _with_matcher(bind, [http], match_http(select_filter_chain("http"), None))
+    return _with_matcher(bind, [http, tcp], match_http(select_filter_chain("http"), select_filter_chain("tcp")))
 
 
-def _led(place: Place, chains: list[dict[str, Any]], to: OnMatch) -> dict[str, Any]:
-    return {"filter_chains": chains, "filter_chain_matcher": matcher(from_subnet(place.subnet, to))}
+def _with_matcher(bind: ListenerAddress, chains: list[dict[str, Any]], on_match: OnMatch) -> dict[str, Any]:
+    return {
+        "filter_chains": chains,
+        "filter_chain_matcher": to_root_matcher(match_source_subnet(bind.subnet, on_match)),
+    }
 
 
-def _http(place: Place, log: Path | None) -> dict[str, Any]:
-    return http_connections(
-        place.name,
-        published=place.subnet is None,
-        grpc=place.grpc,
-        log=access_log(log, place.app, _component(place), "grpc" if place.grpc else "http") if log else [],
-        default_host=place.services[0].component if len(place.services) == 1 else "",
+def _connection_manager(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
+    return build_http_connection_manager(
+        bind.name,
+        published=bind.subnet is None,
+        grpc=bind.grpc,
+        log=build_access_log(log, bind.app, _logged_component(bind), "grpc" if bind.grpc else "http") if log else [],
+        default_host=bind.services[0].component if len(bind.services) == 1 else "",
     )
 
 
-def http_connections(
+def build_http_connection_manager(
     routes: str, *, published: bool, grpc: bool, log: Sequence[Any], default_host: str = ""
 ) -> dict[str, Any]:
-    """A filter for connections with HTTP, led by the route configuration `routes`."""
+    """Build an HTTP connection manager filter that uses the route configuration named `routes`."""
     manager = HttpConnectionManager(
         stat_prefix="http",
-        # Routes come separately: a change of them touches no connection.
+        # Routes are delivered separately (RDS), so changing them affects no connection.
         rds={"config_source": {"ads": {}, "resource_api_version": "V3"}, "route_config_name": routes},
-        http_filters=_filters(grpc=grpc),
+        http_filters=_http_filters(grpc=grpc),
         access_log=log,
         upgrade_configs=[{"upgrade_type": "websocket"}],
         http_protocol_options={
@@ -224,53 +258,53 @@ def http_connections(
             "default_host_for_http_10": default_host,
         },
         common_http_protocol_options={"max_headers_count": {"value": MAX_HEADERS}},
-        request_headers_timeout=timedelta(seconds=HEADERS_S),
-        # Long polls, server-sent events and WebSockets may be silent for as long as they like.
-        stream_idle_timeout=_NEVER,
-        # From outside, the address of the client is added and its scheme is ours to say; a neighbour passes on what
-        # it was told.
+        request_headers_timeout=timedelta(seconds=REQUEST_HEADERS_TIMEOUT_S),
+        # Long polls, server-sent events and WebSockets may stay idle indefinitely.
+        stream_idle_timeout=_NO_TIMEOUT,
+        # For external clients, append X-Forwarded-For and set X-Forwarded-Proto. For other components, pass their
+        # headers through.
         use_remote_address={"value": published},
         preserve_external_request_id=True,
         request_id_extension={"typed_config": _REQUEST_ID},
-        # What goes in comes out, as if nothing were between.
+        # Act as a transparent proxy: don't modify requests or responses.
         server_header_transformation="PASS_THROUGH",
         proxy_100_continue=True,
-        normalize_path=_NO,
+        normalize_path=_FALSE,
         merge_slashes=False,
         path_with_escaped_slashes_action="KEEP_UNCHANGED",
     )
-    return extension("envoy.filters.network.http_connection_manager", manager)
+    return typed_extension("envoy.filters.network.http_connection_manager", manager)
 
 
-def _filters(*, grpc: bool) -> list[dict[str, Any]]:
-    router = extension("envoy.filters.http.router", Router(suppress_envoy_headers=True))
-    # Whether a call has succeeded is said behind its answer, which is 200 in any case.
-    return [*([extension("envoy.filters.http.grpc_stats", GrpcStats())] if grpc else []), router]
+def _http_filters(*, grpc: bool) -> list[dict[str, Any]]:
+    router = typed_extension("envoy.filters.http.router", Router(suppress_envoy_headers=True))
+    # gRPC always responds with HTTP 200 and reports the outcome in trailers, which this filter counts.
+    return [*([typed_extension("envoy.filters.http.grpc_stats", GrpcStats())] if grpc else []), router]
 
 
-def _component(place: Place) -> str:
-    return place.services[0].component if len(place.services) == 1 else NAMED
+def _logged_component(bind: ListenerAddress) -> str:
+    return bind.services[0].component if len(bind.services) == 1 else COMPONENT_FROM_METADATA
 
 
-def _tcp_proxy(place: Place, log: Path | None) -> dict[str, Any]:
+def _tcp_proxy(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
     proxy = TcpProxy(
         stat_prefix="tcp",
-        access_log=access_log(log, place.app, _component(place), "tcp") if log else [],
-        cluster=cluster_name(place.services[0]),
-        # Databases keep their connections.
-        idle_timeout=_NEVER,
-        max_connect_attempts={"value": TCP_TRIES},
-        backoff_options={"base_interval": TCP_TRY_WITHIN, "max_interval": TCP_TRY_WITHIN},
+        access_log=build_access_log(log, bind.app, _logged_component(bind), "tcp") if log else [],
+        cluster=cluster_name(bind.services[0]),
+        # Database clients hold idle connections open indefinitely.
+        idle_timeout=_NO_TIMEOUT,
+        max_connect_attempts={"value": TCP_CONNECT_ATTEMPTS},
+        backoff_options={"base_interval": TCP_RETRY_INTERVAL, "max_interval": TCP_RETRY_INTERVAL},
     )
-    return extension("envoy.filters.network.tcp_proxy", proxy)
+    return typed_extension("envoy.filters.network.tcp_proxy", proxy)
 
 
-def _udp_proxy(place: Place) -> dict[str, Any]:
-    to_service = {"action": extension("route", UdpRoute(cluster=cluster_name(place.services[0])))}
+def _udp_proxy(bind: ListenerAddress) -> dict[str, Any]:
+    to_service = {"action": typed_extension("route", UdpRoute(cluster=cluster_name(bind.services[0])))}
     proxy = UdpProxyConfig(
         stat_prefix="udp",
-        matcher=matcher(from_subnet(place.subnet, to_service)),
-        idle_timeout=timedelta(seconds=UDP_SESSION_S),
+        matcher=to_root_matcher(match_source_subnet(bind.subnet, to_service)),
+        idle_timeout=timedelta(seconds=UDP_SESSION_TIMEOUT_S),
         upstream_socket_config=_LARGEST_DATAGRAM,
     )
-    return extension("envoy.filters.udp_listener.udp_proxy", proxy)
+    return typed_extension("envoy.filters.udp_listener.udp_proxy", proxy)

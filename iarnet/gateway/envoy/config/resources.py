@@ -1,4 +1,4 @@
-"""The registry's services, endpoints and routes as the resources that Envoy is driven by. Pure."""
+"""Translation of an app's services, endpoints and routes into Envoy xDS resources. No I/O."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -8,90 +8,121 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from iarnet.gateway.envoy.config.clusters import cluster, cluster_name, first_version, load_assignment
-from iarnet.gateway.envoy.config.listeners import listener, places
-from iarnet.gateway.envoy.config.routes import route_configuration
+from iarnet.gateway.envoy.config.clusters import (
+    build_cluster,
+    build_load_assignment,
+    cluster_name,
+    http1_cluster_name,
+)
+from iarnet.gateway.envoy.config.listeners import build_listener, listener_addresses
+from iarnet.gateway.envoy.config.routes import build_route_configuration
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
-from iarnet.planning.route_resolution import Lead, Leading
+from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
-Resources = dict[str, dict[str, Message]]
-"""Type URL → name → resource. Every name begins with the app's: those of several apps can be served together.
+XdsResources = dict[str, dict[str, Message]]
+"""xDS resources by type URL and name. Every name starts with the app name, so several apps can be served together.
 
-No resource is to be changed: each change of an app asks for all of its own, and gets those again that stay the same.
+Never mutate a resource: every change rebuilds all of an app's resources, and unchanged ones come from a shared cache.
 """
 
-CLUSTER = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
-ENDPOINTS = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
-LISTENER = "type.googleapis.com/envoy.config.listener.v3.Listener"
-ROUTES = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
-SECRET = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret"
+CLUSTER_TYPE = "type.googleapis.com/envoy.config.cluster.v3.Cluster"
+ENDPOINTS_TYPE = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment"
+LISTENER_TYPE = "type.googleapis.com/envoy.config.listener.v3.Listener"
+ROUTES_TYPE = "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"
+SECRET_TYPE = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret"
 
 
-def resources(
+def build_xds_resources(
     services: Sequence[Service],
     endpoints: Sequence[Endpoint],
     routes: Sequence[Route],
     *,
     publish_address: str,
-    led_by: Sequence[Endpoint] | None = None,
-    named: bool = False,
-    journal: Path | None = None,
+    routing_endpoints: Sequence[Endpoint] | None = None,
+    has_domains: bool = False,
+    health_log: Path | None = None,
     access_log: Path | None = None,
-) -> Resources:
-    """Of one app on one provider. Equal for equal input, whatever its order. Changes of health go to `journal`.
+) -> XdsResources:
+    """Build the xDS resources of one app on one provider. The result does not depend on the order of the inputs.
 
-    Requests go to `access_log`: those that failed, and a share of the others. A route, or a part of one, that leads
-    nowhere is left out: the endpoints say so, or `led_by` in their place. `named`: some of it is reached by domains,
-    too.
+    Routes and route backends that have no endpoint are omitted.
 
-    Raises `ValueError` where two services want one address and port and can't be told apart by host name.
+    Args:
+        services: The app's services.
+        endpoints: The app's endpoints.
+        routes: The app's user-defined routes.
+        publish_address: Host address on which host ports are opened.
+        routing_endpoints: Endpoints used instead of `endpoints` to decide which route backends are available.
+        has_domains: Whether the app has domains, which need HTTP/1.1 variants of its clusters.
+        health_log: File for health check events.
+        access_log: File for failed and sampled requests.
+
+    Raises:
+        ValueError: Two services share an address and port and can't be distinguished by hostname.
     """
     services = sorted(services, key=lambda s: s.name)
-    leading = Leading(services, endpoints if led_by is None else led_by)
-    leads: dict[str, list[Lead[Service]]] = defaultdict(list)
-    for lead in map(leading.lead, routes):
-        if lead.at:
-            leads[lead.at.name].append(lead)
-    behind: dict[str, list[Endpoint]] = defaultdict(list)
+    resolver = RouteResolver(services, endpoints if routing_endpoints is None else routing_endpoints)
+    routes_by_service: dict[str, list[ResolvedRoute[Service]]] = defaultdict(list)
+    for resolved in map(resolver.resolve, routes):
+        if resolved.service:
+            routes_by_service[resolved.service.name].append(resolved)
+    endpoints_by_component: dict[str, list[Endpoint]] = defaultdict(list)
     for endpoint in endpoints:
-        behind[endpoint.component].append(endpoint)
-    found: Resources = {CLUSTER: {}, ENDPOINTS: {}, LISTENER: {}, ROUTES: {}}
-    for service, revision in [*((s, None) for s in services), *_revisions(chain(*leads.values()))]:
+        endpoints_by_component[endpoint.component].append(endpoint)
+    built: XdsResources = {CLUSTER_TYPE: {}, ENDPOINTS_TYPE: {}, LISTENER_TYPE: {}, ROUTES_TYPE: {}}
+    for service, revision in [*((s, None) for s in services), *_routed_revisions(chain(*routes_by_service.values()))]:
         name = cluster_name(service, revision)
-        found[CLUSTER][name] = cluster(
-            name, protocol=service.protocol, check=service.health, journal=journal, **_bounds(service)
+        built[CLUSTER_TYPE][name] = build_cluster(
+            name,
+            protocol=service.protocol,
+            check=service.health,
+            health_log=health_log,
+            **_resilience_options(service),
         )
-        instances = _of(revision, behind[service.component])
-        found[ENDPOINTS][name] = load_assignment(name, service.port, instances, service.ejection)
-        if named and service.protocol in HTTP_PROTOCOLS and not _knows_http2(service):
-            # Browsers speak HTTP/2 to whoever has a certificate, and most applications don't.
-            first = first_version(name)
-            found[CLUSTER][first] = cluster(
-                first, protocol=service.protocol, http2=False, check=service.health, **_bounds(service)
+        instances = _endpoints_of_revision(revision, endpoints_by_component[service.component])
+        built[ENDPOINTS_TYPE][name] = build_load_assignment(name, service.port, instances, service.ejection)
+        if has_domains and service.protocol in HTTP_PROTOCOLS and not _supports_http2(service):
+            # Browsers use HTTP/2 over TLS, but most applications don't support it.
+            http1_name = http1_cluster_name(name)
+            built[CLUSTER_TYPE][http1_name] = build_cluster(
+                http1_name,
+                protocol=service.protocol,
+                http2=False,
+                check=service.health,
+                **_resilience_options(service),
             )
-            found[ENDPOINTS][first] = load_assignment(first, service.port, instances, service.ejection)
-    for place in places(services, publish_address):
-        taken = tuple(tuple(leads[service.name]) for service in place.services)
-        # A user's route says that this is HTTP for sure; what is not must not slip past the route.
-        found[LISTENER][place.name] = listener(place, only_http=place.http and any(taken), log=access_log)
-        if place.http:
-            found[ROUTES][place.name] = route_configuration(place.name, place.services, taken)
-    return found
+            built[ENDPOINTS_TYPE][http1_name] = build_load_assignment(
+                http1_name, service.port, instances, service.ejection
+            )
+    for bind in listener_addresses(services, publish_address):
+        listener_routes = tuple(tuple(routes_by_service[service.name]) for service in bind.services)
+        # A user-defined route declares the port to be HTTP, so other traffic must not bypass the route.
+        built[LISTENER_TYPE][bind.name] = build_listener(
+            bind, only_http=bind.http and any(listener_routes), log=access_log
+        )
+        if bind.http:
+            built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.services, listener_routes)
+    return built
 
 
-def _knows_http2(service: Service) -> bool:
+def _supports_http2(service: Service) -> bool:
     return service.protocol == "grpc" or (service.health is not None and service.health.type == "grpc")
 
 
-def _bounds(service: Service) -> dict[str, Any]:
+def _resilience_options(service: Service) -> dict[str, Any]:
     return {"limits": service.limits, "ejection": service.ejection}
 
 
-def _revisions(leads: Iterable[Lead[Service]]) -> list[tuple[Service, int]]:
-    """Those that a route names. One that leaves is known until its last request has ended."""
-    named = {(s.name, b.revision): s for lead in leads for s, b in (*lead.to, *lead.leaving) if b.revision}
-    return [(service, revision) for (_, revision), service in sorted(named.items(), key=lambda item: item[0])]
+def _routed_revisions(routes: Iterable[ResolvedRoute[Service]]) -> list[tuple[Service, int]]:
+    """Return the service revisions that routes refer to, including draining ones that may still have requests."""
+    referenced = {
+        (s.name, b.revision): s
+        for resolved in routes
+        for s, b in (*resolved.backends, *resolved.draining)
+        if b.revision
+    }
+    return [(service, revision) for (_, revision), service in sorted(referenced.items(), key=lambda item: item[0])]
 
 
-def _of(revision: int | None, endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+def _endpoints_of_revision(revision: int | None, endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
     return tuple(e for e in endpoints if revision in (None, e.revision))

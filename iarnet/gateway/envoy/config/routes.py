@@ -1,6 +1,6 @@
-"""Which cluster a request goes to, as Envoy's route configurations.
+"""Builder for Envoy route configurations (RDS), which select the cluster for each request.
 
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/route_components.proto
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/route_components.proto
 """
 
 import re
@@ -12,112 +12,122 @@ from typing import Any
 from envoy.config.route.v3.route_pb2 import RouteConfiguration
 from envoy.extensions.retry.host.previous_hosts.v3.previous_hosts_pb2 import PreviousHostsPredicate
 
-from iarnet.gateway.envoy.config.access_log import named
+from iarnet.gateway.envoy.config.access_log import virtual_host_metadata
 from iarnet.gateway.envoy.config.clusters import cluster_name
-from iarnet.gateway.envoy.config.typed_config import extension
-from iarnet.models.traffic import Backend, Route, Service
-from iarnet.planning.route_resolution import Lead
+from iarnet.gateway.envoy.config.typed_config import typed_extension
+from iarnet.models.traffic import Route, RouteBackend, Service
+from iarnet.planning.route_resolution import ResolvedRoute
 
-TRIES = 240
-TRY_AFTER = timedelta(milliseconds=5)
-TRY_WITHIN = timedelta(milliseconds=250)
-"""A pause is random, below a bound that doubles from `TRY_AFTER` to `TRY_WITHIN`. All take about 30 s: so long
-a request waits for the successor of a held endpoint."""
+DEFAULT_RETRIES = 240
+RETRY_BASE_INTERVAL = timedelta(milliseconds=5)
+RETRY_MAX_INTERVAL = timedelta(milliseconds=250)
+"""Each retry delay is random, below a bound that doubles from the base interval up to this maximum.
 
-_NO_LIMIT = timedelta(0)
+All retries take about 30 s, which is how long a request waits for the replacement of a held endpoint.
+"""
+
+_NO_TIMEOUT = timedelta(0)
 
 
-@lru_cache(maxsize=32)  # few: each may have thousands of routes
-def route_configuration(name: str, behind: tuple[Service, ...], leads: tuple[tuple[Lead[Service], ...], ...]) -> Any:
-    """For a listener with the services `behind` it: one gets every request, several are told apart by `Host`.
+@lru_cache(maxsize=32)  # small, because an entry can hold thousands of routes
+def build_route_configuration(
+    name: str, services: tuple[Service, ...], routes: tuple[tuple[ResolvedRoute[Service], ...], ...]
+) -> Any:
+    """Build a listener's route configuration.
 
-    `leads` are users' routes, for each of these services those that its requests take.
+    A single service receives every request; several are distinguished by the `Host` header. `routes` holds the
+    user-defined routes of each service, in the order of `services`.
     """
-    alone = len(behind) == 1
-    domains = _domains(behind)
+    is_single = len(services) == 1
+    domains = _domains(services)
     return RouteConfiguration(
         name=name,
         virtual_hosts=[
             {
                 "name": f"{service.app}/{service.component}",
-                **({} if alone else {"metadata": named(service.component)}),
-                "domains": ["*"] if alone else domains[service.name],
+                **({} if is_single else {"metadata": virtual_host_metadata(service.component)}),
+                "domains": ["*"] if is_single else domains[service.name],
                 "routes": [
-                    *(_route(lead) for lead in _by_precedence(its) if lead.to),
-                    {"match": {"prefix": "/"}, "route": {"cluster": cluster_name(service), "timeout": _NO_LIMIT}},
+                    *(_route(resolved) for resolved in _by_precedence(service_routes) if resolved.backends),
+                    {"match": {"prefix": "/"}, "route": {"cluster": cluster_name(service), "timeout": _NO_TIMEOUT}},
                 ],
-                "retry_policy": _retry(TRIES),
+                "retry_policy": _retry_policy(DEFAULT_RETRIES),
             }
-            for service, its in zip(behind, leads, strict=True)
+            for service, service_routes in zip(services, routes, strict=True)
         ],
         validate_clusters={"value": False},
     )
 
 
-def _domains(behind: Sequence[Service]) -> dict[str, list[str]]:
-    """Under which hosts requests ask for each. Envoy wants every name once: a component's own goes before others."""
-    holders = {service.component: service.name for service in behind}
-    for service in behind:
+def _domains(services: Sequence[Service]) -> dict[str, list[str]]:
+    """Return the hostnames of each service. Envoy requires them to be unique; component names win over aliases."""
+    owners = {service.component: service.name for service in services}
+    for service in services:
         for name in service.names:
-            holders.setdefault(name.lower(), service.name)
+            owners.setdefault(name.lower(), service.name)
     return {
-        service.name: [f"{name}{port}" for name, holder in holders.items() if holder == service.name
+        service.name: [f"{name}{port}" for name, owner in owners.items() if owner == service.name
                        for port in ("", f":{service.port}")]
-        for service in behind
+        for service in services
     }  # fmt: skip
 
 
-def _by_precedence(leads: Iterable[Lead[Service]]) -> list[Lead[Service]]:
-    """Envoy takes the first that matches."""
-    return sorted(leads, key=lambda x: (-_conditions(x.route), -len(x.route.path), x.route.id))
+def _by_precedence(routes: Iterable[ResolvedRoute[Service]]) -> list[ResolvedRoute[Service]]:
+    """Sort routes most specific first, because Envoy uses the first match."""
+    return sorted(routes, key=lambda x: (-_count_conditions(x.route), -len(x.route.path), x.route.id))
 
 
-def _conditions(route: Route) -> int:
+def _count_conditions(route: Route) -> int:
     return len(route.headers) + len(route.cookies) + bool(route.hosts) + (route.path != "/")
 
 
-def _route(lead: Lead[Service]) -> dict[str, Any]:
-    route = lead.route
+def _route(resolved: ResolvedRoute[Service]) -> dict[str, Any]:
+    route = resolved.route
     action: dict[str, Any] = {
-        **_destination(lead.to),
-        "timeout": _NO_LIMIT if route.timeout_s is None else timedelta(seconds=route.timeout_s),
+        **_destination(resolved.backends),
+        "timeout": _NO_TIMEOUT if route.timeout_s is None else timedelta(seconds=route.timeout_s),
     }
-    if lead.mirror is not None:
+    if resolved.mirror is not None:
         action["request_mirror_policies"] = [
-            {"cluster": cluster_name(lead.mirror), "disable_shadow_host_suffix_append": True}
+            {"cluster": cluster_name(resolved.mirror), "disable_shadow_host_suffix_append": True}
         ]
     if route.retries is not None:
-        action["retry_policy"] = _retry(route.retries)
+        action["retry_policy"] = _retry_policy(route.retries)
     return {"name": route.id, "stat_prefix": route.id, "match": _match(route), "route": action}
 
 
-def _retry(times: int) -> dict[str, Any]:
+def _retry_policy(retries: int) -> dict[str, Any]:
     return {
-        # Only what has certainly not reached the application.
+        # Retry only requests that certainly did not reach the application.
         "retry_on": "connect-failure,refused-stream,reset-before-request",
-        "num_retries": {"value": times},
-        "retry_back_off": {"base_interval": TRY_AFTER, "max_interval": TRY_WITHIN},
-        "retry_host_predicate": [extension("envoy.retry_host_predicates.previous_hosts", PreviousHostsPredicate())],
+        "num_retries": {"value": retries},
+        "retry_back_off": {"base_interval": RETRY_BASE_INTERVAL, "max_interval": RETRY_MAX_INTERVAL},
+        "retry_host_predicate": [
+            typed_extension("envoy.retry_host_predicates.previous_hosts", PreviousHostsPredicate())
+        ],
         "host_selection_retry_max_attempts": 3,
     }
 
 
-def _destination(to: Sequence[tuple[Service, Backend]]) -> dict[str, Any]:
-    named = [(cluster_name(service, backend.revision), backend.weight) for service, backend in to]
-    if len(named) == 1:
-        return {"cluster": named[0][0]}
-    return {"weighted_clusters": {"clusters": [{"name": n, "weight": {"value": w}} for n, w in named]}}
+def _destination(backends: Sequence[tuple[Service, RouteBackend]]) -> dict[str, Any]:
+    weighted = [(cluster_name(service, backend.revision), backend.weight) for service, backend in backends]
+    if len(weighted) == 1:
+        return {"cluster": weighted[0][0]}
+    return {"weighted_clusters": {"clusters": [{"name": n, "weight": {"value": w}} for n, w in weighted]}}
 
 
 def _match(route: Route) -> dict[str, Any]:
-    # On borders of segments: `/api` is `/api` and `/api/x`, not `/apix`.
+    # Match whole path segments: `/api` matches `/api` and `/api/x`, but not `/apix`.
     path = route.path.rstrip("/")
     return {
         **({"path_separated_prefix": path} if path else {"prefix": "/"}),
         "headers": [
-            *([_header(":authority", safe_regex=_authority(route.hosts))] if route.hosts else []),
+            *([_header(":authority", safe_regex=_authority_regex(route.hosts))] if route.hosts else []),
             *(_header(name, exact=value) for name, value in sorted(route.headers.items())),
-            *(_header("cookie", safe_regex=_cookie(name, value)) for name, value in sorted(route.cookies.items())),
+            *(
+                _header("cookie", safe_regex=_cookie_regex(name, value))
+                for name, value in sorted(route.cookies.items())
+            ),
         ],
     }
 
@@ -127,12 +137,15 @@ def _header(name: str, *, exact: str | None = None, safe_regex: str = "") -> dic
     return {"name": name, "string_match": value}
 
 
-def _authority(hosts: Iterable[str]) -> str:
-    """Any port, upper and lower case alike (RFC 9110 §4.2.3); `*.` is one name or more, as in Envoy's own domains."""
+def _authority_regex(hosts: Iterable[str]) -> str:
+    """Return a regex that matches the hosts on any port, ignoring case (RFC 9110, section 4.2.3).
+
+    `*.` matches one or more labels, as in Envoy's virtual host domains.
+    """
     names = (r"[^:]+\." + re.escape(h[2:]) if h.startswith("*.") else re.escape(h) for h in hosts)
     return rf"(?i)({'|'.join(names)})(:\d+)?"
 
 
-def _cookie(name: str, value: str) -> str:
-    """One of the pairs of RFC 6265 §4.2.1. Envoy matches the whole value of the header."""
+def _cookie_regex(name: str, value: str) -> str:
+    """Return a regex that finds one cookie pair (RFC 6265, section 4.2.1). Envoy matches the whole header value."""
     return rf"(.*;\s*)?{re.escape(name)}={re.escape(value)}(\s*;.*)?"

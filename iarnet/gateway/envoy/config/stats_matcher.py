@@ -1,6 +1,6 @@
-"""Which of its counters Envoy keeps for a cluster or a listener.
+"""Selection of the stats that Envoy keeps for a cluster or listener.
 
-https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/advanced/metadata_configurations
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/advanced/metadata_configurations
 """
 
 from collections.abc import Iterable
@@ -8,16 +8,18 @@ from typing import Any
 
 from envoy.config.metrics.v3.stats_pb2 import StatsMatcher
 
-from iarnet.gateway.envoy.config.typed_config import packed
+from iarnet.gateway.envoy.config.typed_config import pack_any
 
 
-def only(names: Iterable[str]) -> dict[str, Any]:
-    """Metadata for these, and for those whose names go on after one of them with a dot.
+def stats_inclusion_metadata(names: Iterable[str]) -> dict[str, Any]:
+    """Return metadata that makes Envoy keep only the named stats and those nested below them.
 
-    Each is to be a prefix that ends in a dot: of every counter that another kind of list leaves out, Envoy remembers
-    for as long as the cluster or listener is there that it did.
+    Every pattern is a prefix that ends in a dot. With any other kind of pattern, Envoy remembers each excluded stat
+    for the lifetime of the cluster or listener.
     """
     patterns = [{"prefix": f"{name}."} for name in names]
     return {
-        "typed_filter_metadata": {"envoy.stats_matcher": packed(StatsMatcher(inclusion_list={"patterns": patterns}))}
+        "typed_filter_metadata": {
+            "envoy.stats_matcher": pack_any(StatsMatcher(inclusion_list={"patterns": patterns}))
+        }
     }

@@ -1,4 +1,4 @@
-"""What Envoy wraps: an extension's configuration inside another message."""
+"""Packing of Envoy extension configurations into protobuf `Any` messages."""
 
 from typing import Any
 
@@ -6,13 +6,13 @@ from google.protobuf.any_pb2 import Any as Packed
 from google.protobuf.message import Message
 
 
-def packed(config: Message) -> Packed:
-    """The same bytes for the same configuration, so that an unchanged resource is seen to be unchanged."""
+def pack_any(config: Message) -> Packed:
+    """Pack a message into a protobuf `Any` deterministically, so that an unchanged resource keeps its version."""
     wrapped = Packed()
     wrapped.Pack(config, deterministic=True)
     return wrapped
 
 
-def extension(name: str, config: Message) -> dict[str, Any]:
-    """As every list of filters and the like wants it."""
-    return {"name": name, "typed_config": packed(config)}
+def typed_extension(name: str, config: Message) -> dict[str, Any]:
+    """Return the `name` and `typed_config` entry that configures an Envoy filter or other extension."""
+    return {"name": name, "typed_config": pack_any(config)}

@@ -1,6 +1,6 @@
-"""What a request for a name is answered with, as Envoy's virtual hosts. Pure.
+"""Builders for the Envoy virtual hosts that serve domains. No I/O.
 
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/route_components.proto
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/route_components.proto
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -10,20 +10,20 @@ from typing import Any
 
 from envoy.config.route.v3.route_components_pb2 import Route, VirtualHost
 
-from iarnet.gateway.envoy.config.access_log import named
-from iarnet.gateway.envoy.config.clusters import first_version
-from iarnet.gateway.envoy.config.listeners import Place
-from iarnet.gateway.envoy.config.resources import CLUSTER, ROUTES, Resources
-from iarnet.models.domains import Challenge, Domain
+from iarnet.gateway.envoy.config.access_log import virtual_host_metadata
+from iarnet.gateway.envoy.config.clusters import http1_cluster_name
+from iarnet.gateway.envoy.config.listeners import ListenerAddress
+from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, ROUTES_TYPE, XdsResources
+from iarnet.models.domains import AcmeChallenge, Domain
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
-_CHALLENGE = "/.well-known/acme-challenge/"
-_PERMANENTLY = "PERMANENT_REDIRECT"  # 308: the method stays
+_ACME_CHALLENGE_PATH = "/.well-known/acme-challenge/"
+_PERMANENT_REDIRECT = "PERMANENT_REDIRECT"  # 308 preserves the request method
 
 
 @dataclass(frozen=True)
-class Ports:
-    """Where names are answered. Requests are logged as those to the ports of apps are."""
+class IngressConfig:
+    """The address and ports of the shared HTTP and HTTPS listeners, and the access log they write to."""
 
     address: str
     http: int
@@ -32,119 +32,138 @@ class Ports:
 
 
 @dataclass(frozen=True)
-class Led:
-    """What Envoy is told of an app: where its ports are, and which requests go where."""
+class AppResources:
+    """An app's services and the xDS resources built from them."""
 
     services: Sequence[Service]
-    resources: Resources
+    resources: XdsResources
 
 
 @dataclass(frozen=True)
-class Hosts:
-    """`domains` by host, `apps` by name."""
+class VirtualHostBuilder:
+    """Builds the virtual hosts of domains. `domains` is keyed by hostname, `apps` by app name."""
 
-    ports: Ports
+    ingress: IngressConfig
     domains: Mapping[str, Domain]
-    apps: Mapping[str, Led]
+    apps: Mapping[str, AppResources]
 
-    def over_http(self, domain: Domain, challenges: Iterable[Challenge], *, certified: bool) -> Any:
-        """What an authority asks for comes before all else."""
+    def build_http_host(self, domain: Domain, challenges: Iterable[AcmeChallenge], *, certified: bool) -> Any:
+        """Build a domain's virtual host for plain HTTP. ACME challenges take precedence over all other routes."""
         if domain.allow_http or domain.certificate == "none":
-            routes = self._served(domain, tls=False)
+            routes = self._domain_routes(domain, tls=False)
         elif domain.redirect_to:
-            routes = [self._redirected(domain.redirect_to, tls=True)]
+            routes = [self._host_redirect(domain.redirect_to, tls=True)]
         elif certified:
-            routes = [self._to_https(domain)]
+            routes = [self._https_redirect(domain)]
         else:
-            routes = [_answer(503, f"There is no certificate for {domain.host} yet. Please try again later.")]
-        return self._host(domain, [*map(_proven, challenges), *routes])
+            routes = [
+                _direct_response(503, f"There is no certificate for {domain.host} yet. Please try again later.")
+            ]
+        return self._virtual_host(domain, [*map(_challenge_route, challenges), *routes])
 
-    def over_https(self, domain: Domain) -> Any:
-        return self._host(domain, self._served(domain, tls=True))
+    def build_https_host(self, domain: Domain) -> Any:
+        """Build a domain's virtual host for HTTPS."""
+        return self._virtual_host(domain, self._domain_routes(domain, tls=True))
 
-    def misdirected(self, domain: Domain) -> list[Any]:
-        """What is not for this name, although the certificate may be for it, too (RFC 9110, 15.5.20)."""
-        text = "This connection is for another name."
-        below = [h for h in self.domains if domain.host.startswith("*.") and h.endswith(domain.host[1:])]
-        others = sorted(host for host in below if host != domain.host)
-        elsewhere = [VirtualHost(name="elsewhere", domains=others, routes=[_answer(421, text)])] if others else []
-        return [*elsewhere, nobody(421, text)]
+    def build_misdirected_hosts(self, domain: Domain) -> list[Any]:
+        """Build the virtual hosts that respond with 421 to other hostnames on a domain's TLS connection.
 
-    def _served(self, domain: Domain, *, tls: bool) -> list[Any]:
+        Clients may reuse a connection for any hostname that its certificate covers (RFC 9110, section 15.5.20).
+        """
+        text = "This connection is for a different domain."
+        subdomains = [h for h in self.domains if domain.host.startswith("*.") and h.endswith(domain.host[1:])]
+        others = sorted(host for host in subdomains if host != domain.host)
+        misdirected = (
+            [VirtualHost(name="misdirected", domains=others, routes=[_direct_response(421, text)])] if others else []
+        )
+        return [*misdirected, build_default_host(421, text)]
+
+    def _domain_routes(self, domain: Domain, *, tls: bool) -> list[Any]:
         if domain.redirect_to:
-            return [self._redirected(domain.redirect_to, tls=tls)]
-        inside = self._inside(domain)
-        return [*inside.routes] if inside else [_answer(503, "The application that has this name does not run here.")]
+            return [self._host_redirect(domain.redirect_to, tls=tls)]
+        internal_host = self._copy_internal_host(domain)
+        return (
+            [*internal_host.routes]
+            if internal_host
+            else [_direct_response(503, "The application for this domain is not running here.")]
+        )
 
-    def _to_https(self, domain: Domain) -> Any:
-        to: dict[str, Any] = {"https_redirect": True, "response_code": _PERMANENTLY}
+    def _https_redirect(self, domain: Domain) -> Any:
+        redirect: dict[str, Any] = {"https_redirect": True, "response_code": _PERMANENT_REDIRECT}
         if not domain.host.startswith("*."):
-            to["host_redirect"] = domain.host  # without the port that was asked
-        if self.ports.https != 443 or (self.ports.http != 80 and "host_redirect" not in to):
-            to["port_redirect"] = self.ports.https
-        return Route(match={"prefix": "/"}, redirect=to)
+            redirect["host_redirect"] = domain.host  # drops the request's port
+        if self.ingress.https != 443 or (self.ingress.http != 80 and "host_redirect" not in redirect):
+            redirect["port_redirect"] = self.ingress.https
+        return Route(match={"prefix": "/"}, redirect=redirect)
 
-    def _redirected(self, host: str, *, tls: bool) -> Any:
-        """To our port where it is one of our names; elsewhere we know of none but the usual."""
-        port, usual = (self.ports.https, 443) if tls else (self.ports.http, 80)
-        to: dict[str, Any] = {"host_redirect": host, "response_code": _PERMANENTLY}
-        to["scheme_redirect"] = "https" if tls else "http"
-        if host in self.domains and port != usual:
-            to["port_redirect"] = port
-        return Route(match={"prefix": "/"}, redirect=to)
+    def _host_redirect(self, host: str, *, tls: bool) -> Any:
+        """Build a redirect to `host`: on the ingress port if this gateway serves it, else on the default port."""
+        port, default_port = (self.ingress.https, 443) if tls else (self.ingress.http, 80)
+        redirect: dict[str, Any] = {"host_redirect": host, "response_code": _PERMANENT_REDIRECT}
+        redirect["scheme_redirect"] = "https" if tls else "http"
+        if host in self.domains and port != default_port:
+            redirect["port_redirect"] = port
+        return Route(match={"prefix": "/"}, redirect=redirect)
 
-    def _host(self, domain: Domain, routes: Sequence[Any]) -> Any:
-        """Requests are tried again and counted as those to the component's own port."""
-        made = self._inside(domain) or VirtualHost(name=f"{domain.app}/{domain.component}")
-        del made.domains[:], made.routes[:]
-        made.domains.append(domain.host)
-        made.routes.extend(routes)
-        made.metadata.CopyFrom(VirtualHost(metadata=named(domain.component, domain.app)).metadata)
-        return made
+    def _virtual_host(self, domain: Domain, routes: Sequence[Any]) -> Any:
+        """Build a domain's virtual host, with the same retry policy and stats as the component's own port."""
+        virtual_host = self._copy_internal_host(domain) or VirtualHost(name=f"{domain.app}/{domain.component}")
+        del virtual_host.domains[:], virtual_host.routes[:]
+        virtual_host.domains.append(domain.host)
+        virtual_host.routes.extend(routes)
+        virtual_host.metadata.CopyFrom(
+            VirtualHost(metadata=virtual_host_metadata(domain.component, domain.app)).metadata
+        )
+        return virtual_host
 
-    def _inside(self, domain: Domain) -> Any:
-        """A copy of the virtual host behind the component's own port, leading to clusters without HTTP/2 where there
-        are. None while that does not run here."""
-        led = self.apps.get(domain.app)
-        service = _service(domain, led.services) if led else None
-        if led is None or service is None:
+    def _copy_internal_host(self, domain: Domain) -> Any:
+        """Copy the virtual host of the component's own port, using HTTP/1.1 clusters where they exist.
+
+        Returns None if the component is not served here.
+        """
+        app_resources = self.apps.get(domain.app)
+        service = _target_service(domain, app_resources.services) if app_resources else None
+        if app_resources is None or service is None:
             return None
-        place = Place(service.app, service.address, service.port, service.subnet, (service,))
-        configuration: Any = led.resources[ROUTES][place.name]
-        found = VirtualHost()
-        found.CopyFrom(next(h for h in configuration.virtual_hosts if h.name == f"{service.app}/{service.component}"))
-        for action in (route.route for route in found.routes):
+        bind = ListenerAddress(service.app, service.address, service.port, service.subnet, (service,))
+        configuration: Any = app_resources.resources[ROUTES_TYPE][bind.name]
+        copy = VirtualHost()
+        copy.CopyFrom(next(h for h in configuration.virtual_hosts if h.name == f"{service.app}/{service.component}"))
+        for action in (route.route for route in copy.routes):
             for target in (action, *action.request_mirror_policies):
-                if target.cluster:  # to write an empty one would take the shares away
-                    target.cluster = _first(target.cluster, led)
-            for share in action.weighted_clusters.clusters:
-                share.name = _first(share.name, led)
-        return found
+                if target.cluster:  # assigning an empty name would clear the weighted clusters
+                    target.cluster = _prefer_http1(target.cluster, app_resources)
+            for weighted in action.weighted_clusters.clusters:
+                weighted.name = _prefer_http1(weighted.name, app_resources)
+        return copy
 
 
-def nobody(status: int, text: str) -> Any:
-    """For every other name."""
-    return VirtualHost(name="nobody", domains=["*"], routes=[_answer(status, text)])
+def build_default_host(status: int, text: str) -> Any:
+    """Build the catch-all virtual host, which gives unknown hostnames a fixed response."""
+    return VirtualHost(name="default", domains=["*"], routes=[_direct_response(status, text)])
 
 
-def _service(domain: Domain, services: Iterable[Service]) -> Service | None:
-    """The only port is meant also where it had another number when the name was given."""
-    able = [s for s in services if s.component == domain.component and s.protocol in HTTP_PROTOCOLS]
-    meant = [s for s in able if domain.port in (0, s.port) or len(able) == 1]
-    return min(meant, key=lambda s: s.port, default=None)
+def _target_service(domain: Domain, services: Iterable[Service]) -> Service | None:
+    """Return the service that a domain points to.
+
+    If the component has a single HTTP port, it is used even if its number changed after the domain was added.
+    """
+    candidates = [s for s in services if s.component == domain.component and s.protocol in HTTP_PROTOCOLS]
+    matching = [s for s in candidates if domain.port in (0, s.port) or len(candidates) == 1]
+    return min(matching, key=lambda s: s.port, default=None)
 
 
-def _first(cluster: str, led: Led) -> str:
-    twin = first_version(cluster)
-    return twin if twin in led.resources[CLUSTER] else cluster
+def _prefer_http1(cluster: str, app_resources: AppResources) -> str:
+    http1_name = http1_cluster_name(cluster)
+    return http1_name if http1_name in app_resources.resources[CLUSTER_TYPE] else cluster
 
 
-def _proven(challenge: Challenge) -> Any:
+def _challenge_route(challenge: AcmeChallenge) -> Any:
     return Route(
-        match={"path": f"{_CHALLENGE}{challenge.token}"},
+        match={"path": f"{_ACME_CHALLENGE_PATH}{challenge.token}"},
         direct_response={"status": 200, "body": {"inline_string": challenge.answer}},
     )
 
 
-def _answer(status: int, text: str) -> Any:
+def _direct_response(status: int, text: str) -> Any:
     return Route(match={"prefix": "/"}, direct_response={"status": status, "body": {"inline_string": f"{text}\n"}})

@@ -1,4 +1,4 @@
-"""What Envoy's admin socket tells, and the little that it is told there."""
+"""A client for Envoy's admin API."""
 
 import re
 from collections.abc import Mapping
@@ -11,122 +11,130 @@ from iarnet.errors import GatewayUnavailable
 from iarnet.models.traffic import EndpointLoad
 
 _TIMEOUT_S = 5.0
-_ANSWER_S = 0.5
+_PING_TIMEOUT_S = 0.5
 
 
-class Checked(NamedTuple):
-    """What an active check asks."""
+class HealthCheckTarget(NamedTuple):
+    """The target of an active health check: one endpoint address in one cluster."""
 
     cluster: str
     address: str
 
 
-class Admin:
-    """A client of the admin socket, which is opened at the first question."""
+class EnvoyAdminClient:
+    """A client for Envoy's admin API on a Unix socket. It connects on first use."""
 
     def __init__(self, path: Path) -> None:
-        # There is no TLS to verify, and to read the trusted authorities takes 25 ms.
+        # The socket has no TLS, and loading the CA bundle would take 25 ms.
         transport = httpx.AsyncHTTPTransport(uds=str(path), verify=False)
         self._http = httpx.AsyncClient(transport=transport, base_url="http://envoy", timeout=_TIMEOUT_S)
 
     async def aclose(self) -> None:
+        """Close the connections to the admin socket."""
         await self._http.aclose()
 
-    async def answers(self) -> bool:
-        """Whether Envoy is there, with a configuration or without."""
+    async def is_responding(self) -> bool:
+        """Return whether Envoy responds, whether or not it has a configuration."""
         try:
-            await self._http.get("/ready", timeout=_ANSWER_S)
+            await self._http.get("/ready", timeout=_PING_TIMEOUT_S)
         except httpx.TransportError:
             return False
         return True
 
-    async def loads(self, app: str = "", component: str = "") -> dict[str, EndpointLoad]:
-        """By instance, of all ports and revisions that lead there; of all apps, or of one component of one.
+    async def endpoint_loads(self, app: str = "", component: str = "") -> dict[str, EndpointLoad]:
+        """Return the load of each instance, summed over all its ports and clusters.
 
-        A TCP connection and an upgraded one count as requests, too. Raises `GatewayUnavailable`.
+        Covers all apps, or one component of one app. TCP connections and upgraded connections count as requests.
+        Raises `GatewayUnavailable`.
         """
-        found: dict[str, EndpointLoad] = {}
-        for _, host in await self._hosts(re.escape(f"{app}/{component}/") if app else ""):
+        by_instance: dict[str, EndpointLoad] = {}
+        for _, host in await self._host_statuses(re.escape(f"{app}/{component}/") if app else ""):
             if instance := host.get("hostname"):
-                load = _load(instance, host)
-                found[instance] = _sum(found[instance], load) if instance in found else load
-        return found
+                load = _parse_load(instance, host)
+                by_instance[instance] = _add_loads(by_instance[instance], load) if instance in by_instance else load
+        return by_instance
 
-    async def has_datagrams(self, app: str, component: str) -> bool:
-        """Whether any come to this component. Of them, `loads` knows nothing. Raises `GatewayUnavailable`."""
-        hosts = await self._hosts(re.escape(f"{app}/{component}/"))
+    async def has_udp_service(self, app: str, component: str) -> bool:
+        """Return whether the component has a UDP service. Raises `GatewayUnavailable`.
+
+        UDP traffic does not appear in the endpoint loads.
+        """
+        hosts = await self._host_statuses(re.escape(f"{app}/{component}/"))
         return any(cluster.endswith("/udp") for cluster, _ in hosts)
 
-    async def silent(self) -> set[Checked]:
-        """What has failed its active check, of all apps. Raises `GatewayUnavailable`."""
+    async def failing_targets(self) -> set[HealthCheckTarget]:
+        """Return the targets that fail their active health check, across all apps. Raises `GatewayUnavailable`."""
         return {
-            Checked(cluster, host["address"]["socket_address"]["address"])
-            for cluster, host in await self._hosts()
-            if _is_silent(host.get("health_status", {}))
+            HealthCheckTarget(cluster, host["address"]["socket_address"]["address"])
+            for cluster, host in await self._host_statuses()
+            if _has_failed_health_check(host.get("health_status", {}))
         }
 
     async def stats(self, pattern: str) -> str:
-        """Those that have a value, line by line, histograms with all their bins. Raises `GatewayUnavailable`."""
-        wanted = {"filter": pattern, "usedonly": "", "histogram_buckets": "detailed"}
-        return (await self._answer("GET", "/stats", wanted)).text
+        """Return the used stats that match the regex, as text with detailed histograms.
+
+        Raises `GatewayUnavailable`.
+        """
+        params = {"filter": pattern, "usedonly": "", "histogram_buckets": "detailed"}
+        return (await self._request("GET", "/stats", params)).text
 
     async def set_runtime(self, values: Mapping[str, int]) -> None:
-        """Until Envoy ends. Raises `GatewayUnavailable`."""
-        await self._answer("POST", "/runtime_modify", {key: str(value) for key, value in values.items()})
+        """Override runtime values until Envoy exits. Raises `GatewayUnavailable`."""
+        await self._request("POST", "/runtime_modify", {key: str(value) for key, value in values.items()})
 
     async def reopen_logs(self) -> None:
-        """Go on in new files where they have been moved away. Raises `GatewayUnavailable`."""
-        await self._answer("POST", "/reopen_logs", {})
+        """Make Envoy reopen its log files after rotation. Raises `GatewayUnavailable`."""
+        await self._request("POST", "/reopen_logs", {})
 
-    async def _hosts(self, prefix: str = "") -> list[tuple[str, dict[str, Any]]]:
-        """With the names of their clusters, which `prefix`, a regular expression, begins."""
-        answer = await self._answer("GET", "/clusters", {"format": "json", "filter": f"^{prefix}"})
+    async def _host_statuses(self, prefix: str = "") -> list[tuple[str, dict[str, Any]]]:
+        """Return (cluster name, host status) pairs for the clusters whose name starts with the regex `prefix`."""
+        response = await self._request("GET", "/clusters", {"format": "json", "filter": f"^{prefix}"})
         try:
-            clusters = answer.json().get("cluster_statuses", [])
+            clusters = response.json().get("cluster_statuses", [])
         except ValueError as error:
-            raise _no_answer(error) from error
+            raise _unavailable(error) from error
         return [(cluster["name"], host) for cluster in clusters for host in cluster.get("host_statuses", [])]
 
-    async def _answer(self, method: str, path: str, params: Mapping[str, str]) -> httpx.Response:
+    async def _request(self, method: str, path: str, params: Mapping[str, str]) -> httpx.Response:
         try:
             return (await self._http.request(method, path, params=params)).raise_for_status()
         except httpx.HTTPError as error:
-            raise _no_answer(error) from error
+            raise _unavailable(error) from error
 
 
-def _no_answer(error: Exception) -> GatewayUnavailable:
+def _unavailable(error: Exception) -> GatewayUnavailable:
     return GatewayUnavailable(
-        f"Envoy's admin socket does not answer: {error!r}", hint="Envoy's log says more; try again."
+        f"Envoy's admin socket is not responding: {error!r}", hint="Check Envoy's log, then try again."
     )
 
 
-def _is_silent(health: Mapping[str, Any]) -> bool:
-    """One that has not been asked yet counts as failed, too."""
+def _has_failed_health_check(health: Mapping[str, Any]) -> bool:
+    """Return whether the host failed a health check. Envoy also sets the failed flag before the first check."""
     return bool(health.get("failed_active_health_check")) and not health.get("pending_active_hc")
 
 
-def _load(instance: str, host: Mapping[str, Any]) -> EndpointLoad:
-    count = {one["name"]: int(one.get("value", 0)) for one in host.get("stats", [])}
+def _parse_load(instance: str, host: Mapping[str, Any]) -> EndpointLoad:
+    counters = {stat["name"]: int(stat.get("value", 0)) for stat in host.get("stats", [])}
     health = dict(host.get("health_status", {}))
     return EndpointLoad(
         instance=instance,
-        connections=count.get("cx_active", 0),
-        requests=count.get("rq_active", 0) + count.get("rq_pending_active", 0),
-        requests_total=count.get("rq_total", 0),
-        # A connection that can't be made for a request is an error of that one already.
-        errors_total=max(count.get("rq_error", 0), count.get("cx_connect_fail", 0)),
+        connections=counters.get("cx_active", 0),
+        requests=counters.get("rq_active", 0) + counters.get("rq_pending_active", 0),
+        requests_total=counters.get("rq_total", 0),
+        # A failed connection attempt for a request is already counted as a request error.
+        errors_total=max(counters.get("rq_error", 0), counters.get("cx_connect_fail", 0)),
         healthy=health.pop("eds_health_status", "HEALTHY") == "HEALTHY" and not any(health.values()),
         ejected=health.get("failed_outlier_check", False),
     )
 
 
-def _sum(one: EndpointLoad, other: EndpointLoad) -> EndpointLoad:
+def _add_loads(first: EndpointLoad, second: EndpointLoad) -> EndpointLoad:
     return EndpointLoad(
-        instance=one.instance,
-        connections=one.connections + other.connections,
-        requests=one.requests + other.requests,
-        requests_total=one.requests_total + other.requests_total,
-        errors_total=one.errors_total + other.errors_total,
-        healthy=one.healthy and other.healthy,
-        ejected=one.ejected or other.ejected,
+        instance=first.instance,
+        connections=first.connections + second.connections,
+        requests=first.requests + second.requests,
+        requests_total=first.requests_total + second.requests_total,
+        errors_total=first.errors_total + second.errors_total,
+        healthy=first.healthy and second.healthy,
+        ejected=first.ejected or second.ejected,
     )

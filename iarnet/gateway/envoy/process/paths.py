@@ -1,4 +1,4 @@
-"""Where the files and sockets of one Envoy are."""
+"""Paths of an Envoy's files and Unix sockets."""
 
 import os
 import stat
@@ -10,76 +10,88 @@ from secrets import token_hex
 
 from iarnet.errors import PrerequisiteMissing
 
-# What a socket's address has room for is 107 bytes; the longest name of ours is `admin.sock`.
-_SOCKET_BYTES = 107 - len("/admin.sock")
+# A Unix socket path is limited to 107 bytes, and the longest socket name is `admin.sock`.
+_MAX_SOCKET_DIR_BYTES = 107 - len("/admin.sock")
 
 
 @dataclass(frozen=True)
-class Place:
-    """Where the files of one Envoy are: its record, bootstrap and log, and the sockets that only we may use."""
+class EnvoyPaths:
+    """The paths of one Envoy: PID file, bootstrap and logs in `directory`, and private sockets in `sockets`."""
 
     directory: Path
     sockets: Path
 
     @property
     def ads(self) -> Path:
+        """The socket on which the node's xDS server listens."""
         return self.sockets / "ads.sock"
 
     @property
     def admin(self) -> Path:
+        """The socket of Envoy's admin API."""
         return self.sockets / "admin.sock"
 
     @property
-    def record(self) -> Path:
+    def pid_file(self) -> Path:
+        """The JSON file that holds Envoy's PID and start time."""
         return self.directory / "process.json"
 
     @property
     def bootstrap(self) -> Path:
+        """The bootstrap configuration file."""
         return self.directory / "envoy.json"
 
     @property
-    def journal(self) -> Path:
-        """Of what its health checks find."""
+    def health_log(self) -> Path:
+        """The log of health check events."""
         return self.directory / "health.log"
 
     @property
     def log(self) -> Path:
+        """The file that receives Envoy's stdout and stderr."""
         return self.directory / "envoy.log"
 
     @property
     def access_log(self) -> Path:
+        """The log of failed and sampled requests."""
         return self.directory / "access.log"
 
 
-def place(directory: Path) -> Place:
-    """The sockets are in a folder in it, or, when that path is too long for them, in one derived from it.
+def prepare_envoy_paths(directory: Path) -> EnvoyPaths:
+    """Create the directories for an Envoy and return its paths.
 
-    Raises `PrerequisiteMissing` when somebody else holds that.
+    The sockets go in a subdirectory, or in the system's temp directory if that path would be too long.
+
+    Raises:
+        PrerequisiteMissing: The socket directory is not private to this user.
     """
     directory = directory.absolute()
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     directory.chmod(0o700)
-    sockets = directory / _mark(directory / "mark")
-    if len(os.fsencode(sockets)) > _SOCKET_BYTES:
+    sockets = directory / _socket_dir_name(directory / "mark")
+    if len(os.fsencode(sockets)) > _MAX_SOCKET_DIR_BYTES:
         digest = sha256(os.fsencode(sockets)).hexdigest()[:16]
         sockets = Path(tempfile.gettempdir()) / f"iarnet-{os.getuid()}-{digest}"
     sockets.mkdir(mode=0o700, exist_ok=True)
-    _ours(sockets)
-    return Place(directory, sockets)
+    _require_private(sockets)
+    return EnvoyPaths(directory, sockets)
 
 
-def _mark(file: Path) -> str:
-    """Lost with the directory: an Envoy that outlives it goes on asking for its configuration at the old path."""
+def _socket_dir_name(file: Path) -> str:
+    """Return the random name of the socket directory, creating it on first use.
+
+    The name is lost with the data directory, so an Envoy that outlives it can't connect to a new node's xDS server.
+    """
     if not file.exists():
         file.write_text(token_hex(3))
     return file.read_text()
 
 
-def _ours(directory: Path) -> None:
-    found = directory.lstat()
-    if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid() or found.st_mode & 0o077:
+def _require_private(directory: Path) -> None:
+    info = directory.lstat()
+    if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.getuid() or info.st_mode & 0o077:
         raise PrerequisiteMissing(
-            f"{directory} is not a directory that only this user may use.",
+            f"{directory} is not a directory that is private to this user.",
             where=str(directory),
             hint="Remove it, or choose a data directory with a shorter path.",
         )

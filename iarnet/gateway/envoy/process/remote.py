@@ -1,5 +1,6 @@
-"""An Envoy in a container beside an engine elsewhere. Whatever passes between us goes through that engine's API, and
-there is a socket here for each of Envoy's there.
+"""Lifecycle of an Envoy that runs in a container on a remote Docker engine.
+
+All communication is tunneled through the engine's API. Each of the remote Envoy's sockets has a local counterpart.
 """
 
 import asyncio
@@ -12,183 +13,197 @@ from typing import Protocol
 import structlog
 
 from iarnet.errors import GatewayUnavailable, IarnetError
-from iarnet.gateway.envoy.config.bootstrap import ENVIRONMENT, bootstrap, options
-from iarnet.gateway.envoy.process.admin import Admin
-from iarnet.gateway.envoy.process.paths import Place
+from iarnet.gateway.envoy.config.bootstrap import GLIBC_TUNABLES_ENV, build_bootstrap, command_line_options
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.gateway.envoy.process.paths import EnvoyPaths
 
-DIRECTORY = "/run/iarnet"
-"""Of the sockets over there."""
+REMOTE_SOCKET_DIR = "/run/iarnet"
+"""The directory of the sockets inside the container."""
 
-ACCESS_LOG = Path("/dev/stdout")
-"""Over there it is what `docker logs` shows, which the engine keeps short."""
+REMOTE_ACCESS_LOG = Path("/dev/stdout")
+"""The access log goes to the container's output, which `docker logs` shows and the engine rotates."""
 
-_WITH_ALL_SOCKETS = f'ulimit -n "$(ulimit -H -n)"; exec env {ENVIRONMENT} envoy "$@"'
-"""Each listener takes a socket per thread; the usual soft limit of 1,024 would end that early."""
+_ENTRYPOINT = f'ulimit -n "$(ulimit -H -n)"; exec env {GLIBC_TUNABLES_ENV} envoy "$@"'
+"""Raises the open file limit: each listener uses one socket per thread, which soon exhausts the usual 1,024."""
 
-_THERE = Place(Path(DIRECTORY), Path(DIRECTORY))
-_READ = 1 << 16
-_READY_S = 20.0
-_LOOK_S = 0.05
-_AGAIN_S = 1.0
+_REMOTE_PATHS = EnvoyPaths(Path(REMOTE_SOCKET_DIR), Path(REMOTE_SOCKET_DIR))
+_READ_BYTES = 1 << 16
+_READY_TIMEOUT_S = 20.0
+_POLL_INTERVAL_S = 0.05
+_RETRY_INTERVAL_S = 1.0
 
 log = structlog.get_logger()
 
 
-class Channel(Protocol):
-    """A connection: nothing is read at its end, and to write raises `OSError` then."""
+class SocketTunnel(Protocol):
+    """A byte stream to a Unix socket in the gateway container."""
 
-    complaint: str
-    """Why it ended, if that is known."""
+    stderr_tail: str
+    """The reason why the stream closed, if known."""
 
-    async def read(self) -> bytes: ...
+    async def read(self) -> bytes:
+        """Return the next bytes, or no bytes at the end of the stream."""
 
-    async def write(self, data: bytes) -> None: ...
+    async def write(self, data: bytes) -> None:
+        """Send bytes. Raises `OSError` if the stream is closed."""
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Close the stream."""
 
 
-class Host(Protocol):
-    """One container on the engine's own host, in the network of that. All raise `ProviderError`."""
+class EnvoyContainer(Protocol):
+    """The container that runs Envoy on the remote host's network. Every method raises `ProviderError`."""
 
     async def ensure(self, image: str, command: Sequence[str], *, replace: bool) -> bool:
-        """Have it run; with `replace`, as one of this image and command. Whether it is of these."""
+        """Ensure that the container is running, and return whether it uses this image and command.
+
+        With `replace`, a container that has another image or command is recreated.
+        """
         ...
 
-    async def connect(self, where: str) -> Channel:
-        """To a unix socket in it. Raises `OSError` when nobody listens there."""
+    async def connect(self, where: str) -> SocketTunnel:
+        """Connect to a Unix socket in the container. Raises `OSError` if nothing listens on it."""
         ...
 
-    async def listen(self, path: str) -> Channel:
-        """For the first that connects to a unix socket in it, instead of whoever did so before us."""
+    async def listen(self, path: str) -> SocketTunnel:
+        """Listen on a Unix socket in the container for one connection, replacing any previous listener."""
         ...
 
-    async def last_lines(self) -> tuple[str, ...]: ...
+    async def last_lines(self) -> tuple[str, ...]:
+        """Return the last lines of the container's output."""
 
-    async def remove(self) -> None: ...
+    async def remove(self) -> None:
+        """Remove the container."""
 
 
 class RemoteEnvoy:
-    """`where` has the sockets here: at its `ads` a server of configurations listens, its `admin` is made by us."""
+    """Runs Envoy on a remote engine and tunnels its admin and xDS sockets.
 
-    def __init__(self, host: Host, image: str, where: Place, *, concurrency: int = 0, access_log: float = 0) -> None:
-        self._host = host
+    `paths` holds the local sockets: the xDS server listens on `paths.ads`, and this class creates `paths.admin`.
+    """
+
+    def __init__(
+        self, container: EnvoyContainer, image: str, paths: EnvoyPaths, *, concurrency: int = 0, access_log: float = 0
+    ) -> None:
+        self._container = container
         self._image = image
-        self._where = where
+        self._paths = paths
         self._command = [
             *(
                 "sh",
                 "-c",
-                _WITH_ALL_SOCKETS,
+                _ENTRYPOINT,
                 "envoy",
                 "--config-yaml",
-                json.dumps(bootstrap(_THERE, access_log), sort_keys=True),
+                json.dumps(build_bootstrap(_REMOTE_PATHS, access_log), sort_keys=True),
             ),
-            *options(concurrency),
+            *command_line_options(concurrency),
         ]
         self._server: asyncio.Server | None = None
-        self._joined: set[asyncio.Task[None]] = set()
+        self._admin_tunnels: set[asyncio.Task[None]] = set()
 
     async def start(self, *, replace: bool) -> None:
-        """The one that is there, and its admin socket here; with `replace` not one that was started otherwise.
+        """Start or adopt the container and open the local admin socket.
 
-        Raises `ProviderError`, `GatewayUnavailable`.
+        With `replace`, a container that has another image or command is recreated. Raises `ProviderError` or
+        `GatewayUnavailable`.
         """
-        if not await self._host.ensure(self._image, self._command, replace=replace):
-            log.warning("the gateway there is an older one, and stays until it leads nothing", image=self._image)
-        self._where.admin.unlink(missing_ok=True)
-        self._server = await asyncio.start_unix_server(self._accept, self._where.admin)
-        self._where.admin.chmod(0o600)
+        if not await self._container.ensure(self._image, self._command, replace=replace):
+            log.warning("remote gateway is outdated; keeping it while it serves apps", image=self._image)
+        self._paths.admin.unlink(missing_ok=True)
+        self._server = await asyncio.start_unix_server(self._accept, self._paths.admin)
+        self._paths.admin.chmod(0o600)
         try:
-            await self._ready()
+            await self._wait_until_ready()
         except BaseException:
             await self.aclose()
             raise
 
-    async def drive(self) -> None:
-        """Lead it to the server of configurations, again whenever that ends; until cancelled."""
-        said = ""
+    async def run_xds_tunnel(self) -> None:
+        """Tunnel Envoy's xDS connection to the local server, reconnecting whenever it closes, until cancelled."""
+        last_problem = ""
         while True:
             try:
-                await self._host.ensure(self._image, self._command, replace=False)
-                problem = await self._lead()
+                await self._container.ensure(self._image, self._command, replace=False)
+                problem = await self._relay_xds()
             except (IarnetError, OSError) as error:
                 problem = str(error)
-            if problem and problem != said:
-                log.warning("the gateway there is out of reach; its traffic goes on", problem=problem)
-            said = problem
+            if problem and problem != last_problem:
+                log.warning("remote gateway is unreachable; it keeps serving traffic", problem=problem)
+            last_problem = problem
             if problem:
-                await asyncio.sleep(_AGAIN_S)
+                await asyncio.sleep(_RETRY_INTERVAL_S)
 
     async def aclose(self) -> None:
-        """It goes on."""
+        """Close the admin tunnels. The remote Envoy keeps running."""
         if self._server:
             self._server.close()
-        for task in self._joined:
+        for task in self._admin_tunnels:
             task.cancel()
-        await asyncio.gather(*self._joined, return_exceptions=True)
+        await asyncio.gather(*self._admin_tunnels, return_exceptions=True)
 
-    async def _lead(self) -> str:
-        """Until that ends; why it could not begin, if so."""
-        channel = await self._host.listen(str(_THERE.ads))
+    async def _relay_xds(self) -> str:
+        """Relay one xDS connection until it closes. Return the error if it could not be established, else ""."""
+        channel = await self._container.listen(str(_REMOTE_PATHS.ads))
         try:
             first = await channel.read()
             if not first:
-                return channel.complaint or "it was ended by somebody else"
-            reader, writer = await asyncio.open_unix_connection(self._where.ads)
+                return channel.stderr_tail or "the tunnel was closed by another process"
+            reader, writer = await asyncio.open_unix_connection(self._paths.ads)
             writer.write(first)
-            await _join(channel, reader, writer)
+            await _relay(channel, reader, writer)
             return ""
         finally:
             channel.close()
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.create_task(self._ask(reader, writer))
-        self._joined.add(task)
-        task.add_done_callback(self._joined.discard)
+        task = asyncio.create_task(self._relay_admin(reader, writer))
+        self._admin_tunnels.add(task)
+        task.add_done_callback(self._admin_tunnels.discard)
 
-    async def _ask(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _relay_admin(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            channel = await self._host.connect(str(_THERE.admin))
+            channel = await self._container.connect(str(_REMOTE_PATHS.admin))
             try:
-                await _join(channel, reader, writer)
+                await _relay(channel, reader, writer)
             finally:
                 channel.close()
         except (IarnetError, OSError) as error:
-            log.debug("the gateway there can't be asked", problem=str(error))
+            log.debug("remote gateway admin request failed", problem=str(error))
         finally:
             writer.close()
 
-    async def _ready(self) -> None:
-        admin = Admin(self._where.admin)
+    async def _wait_until_ready(self) -> None:
+        admin = EnvoyAdminClient(self._paths.admin)
         try:
-            async with asyncio.timeout(_READY_S):
-                while not await admin.answers():  # noqa: ASYNC110 - the other is another process
-                    await asyncio.sleep(_LOOK_S)
+            async with asyncio.timeout(_READY_TIMEOUT_S):
+                while not await admin.is_responding():  # noqa: ASYNC110 - polls another process
+                    await asyncio.sleep(_POLL_INTERVAL_S)
         except TimeoutError:
             raise GatewayUnavailable(
-                f"Envoy does not answer on that host within {_READY_S:g} s.",
-                hint="`docker logs` of its container says more. It needs an image with glibc and Perl.",
-                log=await self._host.last_lines(),
+                f"Envoy on the remote host did not respond within {_READY_TIMEOUT_S:g} s.",
+                hint="Check `docker logs` of the gateway container. Its image needs glibc and Perl.",
+                log=await self._container.last_lines(),
             ) from None
         finally:
             await admin.aclose()
 
 
-async def _join(channel: Channel, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Until either side ends."""
+async def _relay(channel: SocketTunnel, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Copy bytes in both directions until either side closes."""
 
-    async def out() -> None:
+    async def copy_to_local() -> None:
         with suppress(OSError):
             while data := await channel.read():
                 writer.write(data)
                 await writer.drain()
 
-    async def back() -> None:
+    async def copy_to_remote() -> None:
         with suppress(OSError):
-            while data := await reader.read(_READ):
+            while data := await reader.read(_READ_BYTES):
                 await channel.write(data)
 
-    tasks = [asyncio.create_task(out()), asyncio.create_task(back())]
+    tasks = [asyncio.create_task(copy_to_local()), asyncio.create_task(copy_to_remote())]
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:

@@ -1,6 +1,6 @@
-"""What Envoy's own checks find, from the journal to which it appends each change.
+"""Tracking of Envoy's health check results through its health event log.
 
-Fields: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/data/core/v3/health_check_event.proto
+Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/data/core/v3/health_check_event.proto
 """
 
 import asyncio
@@ -8,78 +8,80 @@ import json
 import os
 from pathlib import Path
 
-from iarnet.gateway.envoy.process.admin import Admin, Checked
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient, HealthCheckTarget
 
-_LONGEST = 1 << 20
+_MAX_LOG_BYTES = 1 << 20
 
 
-class Transitions:
-    """Who does not answer. While nothing changes, a look costs next to nothing, however many are checked.
+class HealthEventReader:
+    """Tracks which targets fail their health check.
 
-    What was before the first look, or before the journal was begun anew, is asked of Envoy. Without a journal, which
-    may be on another machine, each look asks.
+    While nothing changes, a poll is cheap regardless of their number.
+
+    The full state comes from the admin API on the first poll and after the log is truncated. Without a log, as with a
+    remote Envoy, every poll uses the admin API.
     """
 
-    def __init__(self, journal: Path | None, admin: Admin) -> None:
-        self._journal = journal
+    def __init__(self, health_log: Path | None, admin: EnvoyAdminClient) -> None:
+        self._health_log = health_log
         self._admin = admin
-        self._silent: set[Checked] = set()
-        self._read: int | None = None
+        self._failing: set[HealthCheckTarget] = set()
+        self._offset: int | None = None
 
-    async def silent(self) -> set[Checked]:
-        """Raises `GatewayUnavailable`."""
-        if self._journal is None:
-            return await self._admin.silent()
-        if self._read is None:
-            begin = await asyncio.to_thread(_end, self._journal)
-            self._silent = await self._admin.silent()
-            self._read = begin
-        lines, self._read = await asyncio.to_thread(_after, self._journal, self._read)
+    async def failing_targets(self) -> set[HealthCheckTarget]:
+        """Return the targets that currently fail their health check. Raises `GatewayUnavailable`."""
+        if self._health_log is None:
+            return await self._admin.failing_targets()
+        if self._offset is None:
+            offset = await asyncio.to_thread(_end_offset, self._health_log)
+            self._failing = await self._admin.failing_targets()
+            self._offset = offset
+        lines, self._offset = await asyncio.to_thread(_read_new_lines, self._health_log, self._offset)
         try:
             for line in lines:
-                self._take(line)
+                self._apply_event(line)
         except (ValueError, KeyError):
-            self._read = None  # a disk that is full leaves half a line
-        return self._silent
+            self._offset = None  # a full disk leaves a partial line; reload the state
+        return self._failing
 
-    def answers(self, checked: Checked) -> None:
-        """It is known to by now, whatever was read of it before."""
-        self._silent.discard(checked)
+    def mark_healthy(self, target: HealthCheckTarget) -> None:
+        """Record that a target is healthy, overriding earlier events."""
+        self._failing.discard(target)
 
-    def _take(self, line: bytes) -> None:
+    def _apply_event(self, line: bytes) -> None:
         event = json.loads(line)
-        checked = Checked(event["cluster_name"], event["host"]["socket_address"]["address"])
+        target = HealthCheckTarget(event["cluster_name"], event["host"]["socket_address"]["address"])
         if "add_healthy_event" in event:
-            self._silent.discard(checked)
+            self._failing.discard(target)
         elif "eject_unhealthy_event" in event or "health_check_failure_event" in event:
-            self._silent.add(checked)
+            self._failing.add(target)
 
 
-def _end(journal: Path) -> int:
-    """Where what comes next is written. One that has grown long while nobody looked is begun anew."""
-    if (size := _size(journal)) < _LONGEST:
+def _end_offset(health_log: Path) -> int:
+    """Return the offset of the next event, first truncating a log that grew too large while it was not read."""
+    if (size := _size(health_log)) < _MAX_LOG_BYTES:
         return size
-    os.truncate(journal, 0)
+    os.truncate(health_log, 0)
     return 0
 
 
-def _size(journal: Path) -> int:
-    return journal.stat().st_size if journal.exists() else 0
+def _size(health_log: Path) -> int:
+    return health_log.stat().st_size if health_log.exists() else 0
 
 
-def _after(journal: Path, begin: int) -> tuple[list[bytes], int | None]:
-    """Its whole lines from `begin` on, and where they end; None when it is another one by then.
+def _read_new_lines(health_log: Path, offset: int) -> tuple[list[bytes], int | None]:
+    """Return the complete lines from `offset` on and the new offset, which is None if the log was truncated.
 
-    One that is long enough is begun anew: Envoy writes at its end, wherever that is.
+    A log that has grown too large is truncated here. This is safe because Envoy appends to it.
     """
-    if (size := _size(journal)) <= begin:
-        return [], begin if size == begin else None
-    with journal.open("rb") as file:
-        file.seek(begin)
+    if (size := _size(health_log)) <= offset:
+        return [], offset if size == offset else None
+    with health_log.open("rb") as file:
+        file.seek(offset)
         text = file.read()
-    whole = text[: text.rfind(b"\n") + 1]
-    end = begin + len(whole)
-    if end < _LONGEST:
-        return whole.splitlines(), end
-    os.truncate(journal, 0)
-    return whole.splitlines(), None
+    complete = text[: text.rfind(b"\n") + 1]
+    end = offset + len(complete)
+    if end < _MAX_LOG_BYTES:
+        return complete.splitlines(), end
+    os.truncate(health_log, 0)
+    return complete.splitlines(), None

@@ -1,42 +1,54 @@
-"""What goes through Envoy, now and in the last minute."""
+"""Periodic sampling of Envoy's traffic stats."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 
 from iarnet.errors import GatewayUnavailable, StoreUnavailable
-from iarnet.gateway.envoy.process.admin import Admin
-from iarnet.gateway.envoy.stats.parser import SAMPLE_S, Counts, Key, Window, counted, pattern, told
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.gateway.envoy.stats.parser import (
+    SAMPLE_INTERVAL_S,
+    SampleWindow,
+    TrafficCounters,
+    TrafficKey,
+    parse_traffic_counters,
+    to_service_traffic,
+    traffic_stats_regex,
+)
 from iarnet.models.traffic import Service, ServiceTraffic
 
 
-class Meter:
-    """Keeps samples, as rates asked for seldom would be of the time since somebody else has asked."""
+class TrafficSampler:
+    """Samples Envoy's counters at a fixed interval, so that rates cover the last minute however rarely they are
+    read.
+    """
 
-    def __init__(self, admin: Admin, services: Callable[[], Awaitable[Iterable[Service]]]) -> None:
+    def __init__(self, admin: EnvoyAdminClient, services: Callable[[], Awaitable[Iterable[Service]]]) -> None:
         self._admin = admin
         self._services = services
-        self._window = Window()
+        self._window = SampleWindow()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Take samples until cancelled."""
         while True:
-            # It is being started, or the database is busy: the next sample will do.
+            # Envoy is starting or the database is busy; skip this sample.
             with suppress(GatewayUnavailable, StoreUnavailable):
-                self._window.keep(_now(), await self._read())
-            await asyncio.sleep(SAMPLE_S)
+                self._window.add_sample(_now(), await self._read_counters())
+            await asyncio.sleep(SAMPLE_INTERVAL_S)
 
-    async def traffic(self, app: str = "") -> list[ServiceTraffic]:
-        """Raises `GatewayUnavailable`."""
-        counts = await self._read(app)
-        return await asyncio.to_thread(self._told, counts, _now())
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return current totals and recent rates; for all apps if `app` is empty. Raises `GatewayUnavailable`."""
+        counts = await self._read_counters(app)
+        return await asyncio.to_thread(self._summarize, counts, _now())
 
-    def _told(self, counts: dict[Key, Counts], now: float) -> list[ServiceTraffic]:
-        return [told(key, counts[key], self._window.recent(now, key, counts[key])) for key in sorted(counts)]
+    def _summarize(self, counts: dict[TrafficKey, TrafficCounters], now: float) -> list[ServiceTraffic]:
+        return [
+            to_service_traffic(key, counts[key], self._window.recent(now, key, counts[key])) for key in sorted(counts)
+        ]
 
-    async def _read(self, app: str = "") -> dict[Key, Counts]:
-        text = await self._admin.stats(pattern(app))
-        return await asyncio.to_thread(counted, text, await self._services())
+    async def _read_counters(self, app: str = "") -> dict[TrafficKey, TrafficCounters]:
+        text = await self._admin.stats(traffic_stats_regex(app))
+        return await asyncio.to_thread(parse_traffic_counters, text, await self._services())
 
 
 def _now() -> float:

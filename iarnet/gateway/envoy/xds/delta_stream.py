@@ -1,10 +1,13 @@
-"""One conversation with Envoy in the incremental variant of xDS: what it has of each app, and what comes next.
+"""The state machine of one incremental (delta) xDS stream: which resources Envoy has, and what to send next.
 
-A response carries resources of one type and one app; those that wait to be sent are joined. What is refused together
-is sent again one by one, by app and then by resource, so that a refusal concerns one of them.
-An app's clusters and their endpoints come first, when Envoy has accepted those its listeners and their routes, and at
-last what nothing leads to any more goes. A cluster that is new comes without its health check at first, and whole in
-the end: Envoy uses one with a check only when all its endpoints have been asked, and accepts no other meanwhile.
+A response carries resources of one type and one app; queued responses are merged. If Envoy rejects a merged response,
+its contents are resent separately, first by app and then by resource, to isolate the invalid one.
+
+An app's clusters and endpoints are sent first. Once Envoy accepts them, its listeners and routes follow, and finally
+unused resources are removed. A new cluster is first sent in an initial form without its health check and upgraded at
+the end: Envoy warms a health-checked cluster until all its endpoints have been checked, and accepts no other cluster
+in the meantime.
+
 Protocol: https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
 """
 
@@ -17,301 +20,352 @@ from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 from google.protobuf.message import Message
 
-from iarnet.gateway.envoy.config.resources import CLUSTER, ENDPOINTS, LISTENER, ROUTES, SECRET, Resources
+from iarnet.gateway.envoy.config.resources import (
+    CLUSTER_TYPE,
+    ENDPOINTS_TYPE,
+    LISTENER_TYPE,
+    ROUTES_TYPE,
+    SECRET_TYPE,
+    XdsResources,
+)
 
-# Within a step nothing waits: Envoy accepts a cluster only when that has its endpoints.
-_STEPS = ((CLUSTER, ENDPOINTS), (LISTENER, ROUTES, SECRET))
+# The types within a step are sent without waiting, because Envoy accepts a cluster only once it has its endpoints.
+_STEPS = ((CLUSTER_TYPE, ENDPOINTS_TYPE), (LISTENER_TYPE, ROUTES_TYPE, SECRET_TYPE))
 _TYPES = tuple(t for step in _STEPS for t in step)
-# Envoy asks for all clusters and listeners, and then by name for what those name: endpoints, routes and secrets.
-_WHOLE = (CLUSTER, LISTENER)
-_NAMED_BY = {CLUSTER: (ENDPOINTS,), LISTENER: (ROUTES, SECRET)}
-_UNKNOWN = ""
-# Many small responses take Envoy twice as long as few large ones. Beyond this that is a tenth, and the memory that it
-# takes to read one is never given back.
-_TOGETHER = 16
+# Envoy subscribes to all clusters and listeners, then by name to the endpoints, routes and secrets they refer to.
+_WILDCARD_TYPES = (CLUSTER_TYPE, LISTENER_TYPE)
+_DEPENDENT_TYPES = {CLUSTER_TYPE: (ENDPOINTS_TYPE,), LISTENER_TYPE: (ROUTES_TYPE, SECRET_TYPE)}
+_UNKNOWN_VERSION = ""
+# Many small responses take Envoy twice as long as a few large ones. Beyond this size the gain is only a tenth, and
+# Envoy never releases the memory it needs to parse a response.
+_MAX_MERGED_BATCHES = 16
 
 
-class Item(NamedTuple):
-    """A resource as it travels. `version` is a digest of its content, `first` what goes ahead where there is none."""
+class SerializedResource(NamedTuple):
+    """A serialized xDS resource.
+
+    `version` is a digest of its content. `initial` is the form to send first if Envoy does not have the resource yet.
+    """
 
     version: str
     body: bytes
     source: Message | None = None
-    first: "Item | None" = None
+    initial: "SerializedResource | None" = None
 
 
-Items = Mapping[str, Mapping[str, Item]]
-"""Type URL -> resource name -> resource. A name begins with its app's and a slash. What a listener names has the name
-of that, or that and a part behind `#`."""
+SerializedResources = Mapping[str, Mapping[str, SerializedResource]]
+"""Serialized resources by type URL and name.
+
+A name starts with `<app>/`. A resource that a listener refers to has the listener's name, optionally followed by
+`#<suffix>`.
+"""
 
 
-def items(resources: Resources, before: Items | None = None) -> Items:
-    """Those of `before` that were made of the very same message are taken again."""
-    known = {id(item.source): item for named in (before or {}).values() for item in named.values()}
+def serialize_resources(resources: XdsResources, before: SerializedResources | None = None) -> SerializedResources:
+    """Serialize resources, reusing the entries of `before` that were built from the same message object."""
+    known = {id(item.source): item for by_name in (before or {}).values() for item in by_name.values()}
     return {
-        t: {name: known.get(id(message)) or _item(message) for name, message in named.items()}
-        for t, named in resources.items()
+        t: {name: known.get(id(message)) or _serialize(message) for name, message in by_name.items()}
+        for t, by_name in resources.items()
     }
 
 
-def app_of(name: str) -> str:
+def app_of_resource(name: str) -> str:
+    """Return the app that a resource name belongs to."""
     return name.partition("/")[0]
 
 
 @dataclass
-class Batch:
-    """What was sent together: resource name -> version, None for what is removed.
+class ResourceBatch:
+    """Resources of one app and type that were sent together.
 
-    `replaces`: clusters that are there already, in their first form. Nothing waits for that.
+    `versions` maps each name to its version; None is a removal.
+
+    `is_upgrade` marks a batch that upgrades clusters from their initial form. Nothing waits for its acknowledgment.
     """
 
     app: str
     type: str
     versions: dict[str, str | None]
-    replaces: bool = False
+    is_upgrade: bool = False
 
 
-class Answer(NamedTuple):
-    """`apps`: those for which something may be due now. `refused`: what Envoy does not accept, and why."""
+class XdsRequestResult(NamedTuple):
+    """The outcome of an xDS request: the apps that may have updates due, and any batch that Envoy rejected."""
 
     apps: set[str]
-    refused: Batch | None = None
+    rejected: ResourceBatch | None = None
     reason: str = ""
 
 
 @dataclass
-class _Side:
-    """What Envoy has of an app: type -> name -> version, unknown after a refusal.
+class _AppStreamState:
+    """One app's state on the stream.
 
-    `fresh`: clusters that Envoy has anew, and which wait for their endpoints even if it has been told them before.
-    `replacing`: clusters that are on their way in their whole form. `alone`: what was refused together, until it is
-    known which of it is.
+    Attributes:
+        acked: The versions that Envoy has, by type and name; unknown after a rejection.
+        in_flight: The unacknowledged batch of each type.
+        warming: New or updated clusters, which wait for their endpoints even if Envoy received them before.
+        skipped: Rejected resources that are not resent for now.
+        upgrade: The unacknowledged batch of clusters in their full form.
+        suspects: Resources that were rejected together and are resent one by one.
     """
 
-    has: dict[str, dict[str, str]] = field(default_factory=lambda: {t: {} for t in _TYPES})
-    sent: dict[str, Batch] = field(default_factory=dict)
-    fresh: set[str] = field(default_factory=set)
-    passed_over: set[tuple[str, str]] = field(default_factory=set)
-    replacing: Batch | None = None
-    alone: set[tuple[str, str]] = field(default_factory=set)
+    acked: dict[str, dict[str, str]] = field(default_factory=lambda: {t: {} for t in _TYPES})
+    in_flight: dict[str, ResourceBatch] = field(default_factory=dict)
+    warming: set[str] = field(default_factory=set)
+    skipped: set[tuple[str, str]] = field(default_factory=set)
+    upgrade: ResourceBatch | None = None
+    suspects: set[tuple[str, str]] = field(default_factory=set)
 
 
-class Conversation:
-    """From one connection of Envoy to its end. No I/O: requests come in by `hear`, responses are made by `next`."""
+class DeltaXdsStream:
+    """The state of one delta xDS stream.
 
-    def __init__(self, before: "Conversation | None" = None) -> None:
-        """`before`: the one that broke off. Clusters that it sent may still wait for their endpoints."""
-        self._opened: set[str] = set()
-        self._asked: dict[str, set[str]] = {t: set() for types in _NAMED_BY.values() for t in types}
-        self._sides: dict[str, _Side] = {}
-        self._sent: dict[str, list[Batch]] = {}
-        self._alone: set[str] = set()
+    No I/O: `handle_request` consumes requests, `next_response` produces responses.
+    """
+
+    def __init__(self, previous: "DeltaXdsStream | None" = None) -> None:
+        """Create the state.
+
+        `previous` is the interrupted stream, whose clusters may still be waiting for endpoints.
+        """
+        self._initialized_types: set[str] = set()
+        self._subscriptions: dict[str, set[str]] = {t: set() for types in _DEPENDENT_TYPES.values() for t in types}
+        self._app_states: dict[str, _AppStreamState] = {}
+        self._batches_by_nonce: dict[str, list[ResourceBatch]] = {}
+        self._suspect_apps: set[str] = set()
         self._nonce = 0
-        for batch in (b for together in before._sent.values() for b in together) if before else ():
-            if batch.type == CLUSTER:
-                self._side(batch.app).fresh.update(batch.versions)
+        for batch in (b for batches in previous._batches_by_nonce.values() for b in batches) if previous else ():
+            if batch.type == CLUSTER_TYPE:
+                self._app_state(batch.app).warming.update(batch.versions)
 
     @property
     def apps(self) -> set[str]:
-        """Those of which Envoy may have something."""
-        return set(self._sides)
+        """The apps for which Envoy may have resources."""
+        return set(self._app_states)
 
     @property
-    def begun(self) -> bool:
-        """Whether it is known what Envoy has: it tells that with its first requests."""
-        return self._opened.issuperset(_WHOLE)
+    def is_initialized(self) -> bool:
+        """Whether Envoy has reported the clusters and listeners it has, which it does in its first requests."""
+        return self._initialized_types.issuperset(_WILDCARD_TYPES)
 
-    def opens(self, request: DeltaDiscoveryRequest) -> bool:
-        """Whether it is the first for all of a type. Envoy's start waits for an answer, even an empty one."""
-        return request.type_url in _WHOLE and request.type_url not in self._opened
+    def is_initial_request(self, request: DeltaDiscoveryRequest) -> bool:
+        """Return whether this is the first wildcard request of its type.
 
-    def hear(self, request: DeltaDiscoveryRequest) -> Answer:
-        if request.type_url not in _TYPES:
-            return Answer(set())
-        apps = self._take_over(request) | self._subscribe(request)
-        together = self._sent.pop(request.response_nonce, [])
-        apps |= {batch.app for batch in together}
-        refused = request.HasField("error_detail")
-        if refused and sum(len(batch.versions) for batch in together) > 1:
-            self._separate(together)
-            return Answer(apps)
-        for batch in together:
-            self._settle(batch, refused=refused)
-        return Answer(apps, together[0], str(request.error_detail.message)) if refused and together else Answer(apps)
-
-    def next(self, app: str, wanted: Items) -> DeltaDiscoveryResponse | None:
-        """To be asked until it is None: nothing more can be sent before Envoy says something.
-
-        What Envoy asks for by name it gets also before it has said what else it has: it may be waiting for that.
+        Envoy's startup blocks until it gets a response, even an empty one.
         """
-        side = self._side(app)
-        for type_url, names in self._due(side, wanted):
-            if type_url in self._asked:
-                names = [name for name in names if name in self._asked[type_url]]
-            elif not self.begun:
+        return request.type_url in _WILDCARD_TYPES and request.type_url not in self._initialized_types
+
+    def handle_request(self, request: DeltaDiscoveryRequest) -> XdsRequestResult:
+        """Process a request from Envoy: initial versions, subscription changes, and an ACK or NACK."""
+        if request.type_url not in _TYPES:
+            return XdsRequestResult(set())
+        apps = self._record_initial_versions(request) | self._update_subscriptions(request)
+        batches = self._batches_by_nonce.pop(request.response_nonce, [])
+        apps |= {batch.app for batch in batches}
+        rejected = request.HasField("error_detail")
+        if rejected and sum(len(batch.versions) for batch in batches) > 1:
+            self._isolate(batches)
+            return XdsRequestResult(apps)
+        for batch in batches:
+            self._acknowledge(batch, rejected=rejected)
+        return (
+            XdsRequestResult(apps, batches[0], str(request.error_detail.message))
+            if rejected and batches
+            else XdsRequestResult(apps)
+        )
+
+    def next_response(self, app: str, desired: SerializedResources) -> DeltaDiscoveryResponse | None:
+        """Return the app's next response, or None if nothing can be sent until Envoy sends another request.
+
+        Resources that Envoy subscribed to by name are sent even before it has reported its state, because it may be
+        waiting for them.
+        """
+        state = self._app_state(app)
+        for type_url, names in self._due_resources(state, desired):
+            if type_url in self._subscriptions:
+                names = [name for name in names if name in self._subscriptions[type_url]]
+            elif not self.is_initialized:
                 continue
-            if names and type_url not in side.sent:
-                named = {n: wanted.get(type_url, {}).get(n) for n in _separately(side, type_url, names)}
-                return self._send(app, type_url, named)
+            if names and type_url not in state.in_flight:
+                by_name = {n: desired.get(type_url, {}).get(n) for n in _one_suspect_or_all(state, type_url, names)}
+                return self._send(app, type_url, by_name)
         return None
 
-    def replace(self, app: str, wanted: Items) -> DeltaDiscoveryResponse | None:
-        """What is there in its first form, by the whole. To be asked once nobody waits for anything else."""
-        side = self._side(app)
-        has, passed = side.has[CLUSTER], side.passed_over
-        whole = {
-            name: item._replace(first=None)
-            for name, item in wanted.get(CLUSTER, {}).items()
-            if item.first and has.get(name) == item.first.version and (CLUSTER, name) not in passed
-        }
-        named = {name: whole[name] for name in _separately(side, CLUSTER, list(whole))}
-        return self._send(app, CLUSTER, named, replaces=True) if named and not side.replacing else None
+    def upgrade_clusters(self, app: str, desired: SerializedResources) -> DeltaDiscoveryResponse | None:
+        """Return a response that upgrades the app's clusters from their initial to their full form, if any need it.
 
-    def join(self, response: DeltaDiscoveryResponse, other: DeltaDiscoveryResponse) -> bool:
-        """Whether the other one, which is not sent yet either, could be made part of the response."""
-        first, second = (self._sent.get(each.nonce, []) for each in (response, other))
-        together = [*first, *second]
-        alone = any(batch.app in self._alone for batch in together)
-        if response.type_url != other.type_url or not (first and second) or alone or len(together) > _TOGETHER:
+        Call this only when no app is waiting for an update.
+        """
+        state = self._app_state(app)
+        acked, skipped = state.acked[CLUSTER_TYPE], state.skipped
+        full_forms = {
+            name: item._replace(initial=None)
+            for name, item in desired.get(CLUSTER_TYPE, {}).items()
+            if item.initial and acked.get(name) == item.initial.version and (CLUSTER_TYPE, name) not in skipped
+        }
+        by_name = {name: full_forms[name] for name in _one_suspect_or_all(state, CLUSTER_TYPE, list(full_forms))}
+        return self._send(app, CLUSTER_TYPE, by_name, is_upgrade=True) if by_name and not state.upgrade else None
+
+    def try_merge(self, response: DeltaDiscoveryResponse, other: DeltaDiscoveryResponse) -> bool:
+        """Merge the unsent response `other` into `response` if possible, and return whether it was merged."""
+        first, second = (self._batches_by_nonce.get(each.nonce, []) for each in (response, other))
+        batches = [*first, *second]
+        has_suspects = any(batch.app in self._suspect_apps for batch in batches)
+        if (
+            response.type_url != other.type_url
+            or not (first and second)
+            or has_suspects
+            or len(batches) > _MAX_MERGED_BATCHES
+        ):
             return False
         response.resources.extend(other.resources)
         response.removed_resources.extend(other.removed_resources)
-        self._sent[response.nonce] = together
-        del self._sent[other.nonce]
+        self._batches_by_nonce[response.nonce] = batches
+        del self._batches_by_nonce[other.nonce]
         return True
 
-    def complete(self, app: str, wanted: Items) -> bool:
-        """Whether Envoy has exactly this, but for what was passed over, and the checks of clusters that are new."""
-        side = self._side(app)
-        return self.begun and not side.sent and not self._due(side, wanted)
+    def is_in_sync(self, app: str, desired: SerializedResources) -> bool:
+        """Return whether Envoy has exactly the desired resources, ignoring skipped ones and pending cluster
+        upgrades.
+        """
+        state = self._app_state(app)
+        return self.is_initialized and not state.in_flight and not self._due_resources(state, desired)
 
-    def missing(self, app: str, wanted: Items) -> list[str]:
-        """Names of what is due first, for messages."""
-        return sorted(name for _, names in self._due(self._side(app), wanted) for name in names)
+    def pending_names(self, app: str, desired: SerializedResources) -> list[str]:
+        """Return the names of the resources that are due next, for error messages."""
+        return sorted(name for _, names in self._due_resources(self._app_state(app), desired) for name in names)
 
-    def pass_over(self, batch: Batch) -> None:
-        """Do without what can't be had, and without what it would name."""
-        passed = self._side(batch.app).passed_over
-        passed.update((t, name) for t in (batch.type, *_NAMED_BY.get(batch.type, ())) for name in batch.versions)
+    def skip_batch(self, batch: ResourceBatch) -> None:
+        """Stop resending a rejected batch and the resources that it refers to."""
+        skipped = self._app_state(batch.app).skipped
+        skipped.update(
+            (t, name) for t in (batch.type, *_DEPENDENT_TYPES.get(batch.type, ())) for name in batch.versions
+        )
 
-    def passed_over(self, app: str) -> Set[tuple[str, str]]:
-        """Type and name of each."""
-        return self._side(app).passed_over
+    def skipped_resources(self, app: str) -> Set[tuple[str, str]]:
+        """Return the type URL and name of each of the app's skipped resources."""
+        return self._app_state(app).skipped
 
-    def reconsider(self, app: str) -> None:
-        """Try again what was passed over."""
-        side = self._side(app)
-        side.passed_over.clear()
-        side.alone.clear()
+    def retry_skipped(self, app: str) -> None:
+        """Make the app's skipped resources eligible to be sent again."""
+        state = self._app_state(app)
+        state.skipped.clear()
+        state.suspects.clear()
 
-    def forget(self, app: str) -> None:
-        self._sides.pop(app, None)
+    def remove_app(self, app: str) -> None:
+        """Discard the app's state."""
+        self._app_states.pop(app, None)
 
-    def empty(self, type_url: str) -> DeltaDiscoveryResponse:
+    def empty_response(self, type_url: str) -> DeltaDiscoveryResponse:
+        """Return a response without resources."""
         return DeltaDiscoveryResponse(type_url=type_url, nonce=self._new_nonce())
 
-    def _side(self, app: str) -> _Side:
-        side = self._sides.get(app)
-        if side is None:
-            side = self._sides[app] = _Side()
-        return side
+    def _app_state(self, app: str) -> _AppStreamState:
+        state = self._app_states.get(app)
+        if state is None:
+            state = self._app_states[app] = _AppStreamState()
+        return state
 
-    def _take_over(self, request: DeltaDiscoveryRequest) -> set[str]:
-        """What an Envoy that connects again has already."""
-        if request.type_url in self._opened:
+    def _record_initial_versions(self, request: DeltaDiscoveryRequest) -> set[str]:
+        """Record the resources that a reconnecting Envoy already has, and return their apps."""
+        if request.type_url in self._initialized_types:
             return set()
-        self._opened.add(request.type_url)
+        self._initialized_types.add(request.type_url)
         apps = set()
         for name, version in request.initial_resource_versions.items():
-            side = self._side(app_of(name))
-            if request.type_url != ENDPOINTS or name not in side.fresh:
-                side.has[request.type_url][name] = version
-            apps.add(app_of(name))
+            state = self._app_state(app_of_resource(name))
+            if request.type_url != ENDPOINTS_TYPE or name not in state.warming:
+                state.acked[request.type_url][name] = version
+            apps.add(app_of_resource(name))
         return apps
 
-    def _subscribe(self, request: DeltaDiscoveryRequest) -> set[str]:
-        """To ask for a name again means to have forgotten it."""
-        if request.type_url in _WHOLE:
+    def _update_subscriptions(self, request: DeltaDiscoveryRequest) -> set[str]:
+        """Update the subscriptions. Subscribing to a name again means that Envoy has dropped the resource."""
+        if request.type_url in _WILDCARD_TYPES:
             return set()
-        asked = self._asked[request.type_url]
+        subscribed = self._subscriptions[request.type_url]
         for name in (*request.resource_names_unsubscribe, *request.resource_names_subscribe):
-            side = self._sides.get(app_of(name))
-            if side and name not in request.initial_resource_versions:
-                side.has[request.type_url].pop(name, None)
-                if batch := side.sent.get(request.type_url):
+            state = self._app_states.get(app_of_resource(name))
+            if state and name not in request.initial_resource_versions:
+                state.acked[request.type_url].pop(name, None)
+                if batch := state.in_flight.get(request.type_url):
                     batch.versions.pop(name, None)
-        asked.difference_update(request.resource_names_unsubscribe)
-        asked.update(request.resource_names_subscribe)
-        return {app_of(name) for name in request.resource_names_subscribe}
+        subscribed.difference_update(request.resource_names_unsubscribe)
+        subscribed.update(request.resource_names_subscribe)
+        return {app_of_resource(name) for name in request.resource_names_subscribe}
 
-    def _separate(self, together: Sequence[Batch]) -> None:
-        """Which of them is refused turns out when each comes alone."""
-        for batch in together:
-            self._alone.add(batch.app)
-            side = self._side(batch.app)
-            if len(together) == 1:
-                side.alone.update((batch.type, name) for name in batch.versions)
-            if batch.replaces:
-                side.replacing = None
+    def _isolate(self, batches: Sequence[ResourceBatch]) -> None:
+        """Mark batches that were rejected together for separate resending, to find the invalid resource."""
+        for batch in batches:
+            self._suspect_apps.add(batch.app)
+            state = self._app_state(batch.app)
+            if len(batches) == 1:
+                state.suspects.update((batch.type, name) for name in batch.versions)
+            if batch.is_upgrade:
+                state.upgrade = None
                 continue
-            side.sent.pop(batch.type, None)
-            side.has[batch.type].update(dict.fromkeys(batch.versions, _UNKNOWN))
+            state.in_flight.pop(batch.type, None)
+            state.acked[batch.type].update(dict.fromkeys(batch.versions, _UNKNOWN_VERSION))
 
-    def _settle(self, batch: Batch, *, refused: bool) -> None:
-        side = self._side(batch.app)
-        side.alone.difference_update((batch.type, name) for name in batch.versions)
-        if not side.alone:
-            self._alone.discard(batch.app)
-        has = side.has[batch.type]
-        if batch.replaces:
-            side.replacing = None
+    def _acknowledge(self, batch: ResourceBatch, *, rejected: bool) -> None:
+        state = self._app_state(batch.app)
+        state.suspects.difference_update((batch.type, name) for name in batch.versions)
+        if not state.suspects:
+            self._suspect_apps.discard(batch.app)
+        acked = state.acked[batch.type]
+        if batch.is_upgrade:
+            state.upgrade = None
         else:
-            side.sent.pop(batch.type, None)
+            state.in_flight.pop(batch.type, None)
         for name, version in batch.versions.items():
-            if refused and batch.replaces:
-                side.passed_over.add((batch.type, name))
-            elif refused:
-                has[name] = _UNKNOWN
+            if rejected and batch.is_upgrade:
+                state.skipped.add((batch.type, name))
+            elif rejected:
+                acked[name] = _UNKNOWN_VERSION
             elif version is None:
-                has.pop(name, None)
+                acked.pop(name, None)
             else:
-                has[name] = version
+                acked[name] = version
 
-    def _due(self, side: _Side, wanted: Items) -> list[tuple[str, list[str]]]:
-        """What the first step that is not done needs: names by type."""
+    def _due_resources(self, state: _AppStreamState, desired: SerializedResources) -> list[tuple[str, list[str]]]:
+        """Return the resource names, by type, that the first unfinished step needs."""
         for step in _STEPS:
-            due = [(t, new) for t in step if (new := _new(side, t, wanted.get(t, {})))]
-            if due or any(t in side.sent for t in step):
+            due = [(t, new) for t in step if (new := _outdated_names(state, t, desired.get(t, {})))]
+            if due or any(t in state.in_flight for t in step):
                 return due
-        for t in reversed(_WHOLE):
-            if gone := [n for n in side.has[t] if n not in wanted.get(t, {}) and (t, n) not in side.passed_over]:
-                return [(t, gone)]
+        for t in reversed(_WILDCARD_TYPES):
+            if removed := [n for n in state.acked[t] if n not in desired.get(t, {}) and (t, n) not in state.skipped]:
+                return [(t, removed)]
         return []
 
     def _send(
-        self, app: str, type_url: str, named: Mapping[str, Item | None], *, replaces: bool = False
+        self, app: str, type_url: str, by_name: Mapping[str, SerializedResource | None], *, is_upgrade: bool = False
     ) -> DeltaDiscoveryResponse:
-        side = self._side(app)
-        has = side.has[type_url]
-        named = {n: item.first if item and item.first and n not in has else item for n, item in named.items()}
-        if type_url == CLUSTER:
-            new = {name for name, item in named.items() if item}
-            side.fresh |= new
-            _drop(side.has[ENDPOINTS], new)
-        elif type_url == ENDPOINTS:
-            side.fresh -= named.keys()
-        versions = {name: item.version if item else None for name, item in named.items()}
-        batch = Batch(app, type_url, versions, replaces)
-        self._sent[nonce := self._new_nonce()] = [batch]
-        if replaces:
-            side.replacing = batch
+        state = self._app_state(app)
+        acked = state.acked[type_url]
+        by_name = {
+            n: item.initial if item and item.initial and n not in acked else item for n, item in by_name.items()
+        }
+        if type_url == CLUSTER_TYPE:
+            new = {name for name, item in by_name.items() if item}
+            state.warming |= new
+            _drop(state.acked[ENDPOINTS_TYPE], new)
+        elif type_url == ENDPOINTS_TYPE:
+            state.warming -= by_name.keys()
+        versions = {name: item.version if item else None for name, item in by_name.items()}
+        batch = ResourceBatch(app, type_url, versions, is_upgrade)
+        self._batches_by_nonce[nonce := self._new_nonce()] = [batch]
+        if is_upgrade:
+            state.upgrade = batch
         else:
-            side.sent[type_url] = batch
+            state.in_flight[type_url] = batch
         return DeltaDiscoveryResponse(
             type_url=type_url,
             nonce=nonce,
-            resources=[_resource(name, type_url, item) for name, item in named.items() if item],
-            removed_resources=[name for name, item in named.items() if not item],
+            resources=[_resource(name, type_url, item) for name, item in by_name.items() if item],
+            removed_resources=[name for name, item in by_name.items() if not item],
         )
 
     def _new_nonce(self) -> str:
@@ -319,46 +373,46 @@ class Conversation:
         return str(self._nonce)
 
 
-def _item(message: Message) -> Item:
+def _serialize(message: Message) -> SerializedResource:
     body = message.SerializeToString(deterministic=True)
-    return Item(sha256(body).hexdigest()[:16], body, message, _first(message))
+    return SerializedResource(sha256(body).hexdigest()[:16], body, message, _initial_form(message))
 
 
-def _first(message: Message) -> Item | None:
+def _initial_form(message: Message) -> SerializedResource | None:
     if not (isinstance(message, Cluster) and message.health_checks):
         return None
-    first = Cluster()
-    first.CopyFrom(message)
-    first.ClearField("health_checks")
-    return _item(first)._replace(source=None)
+    initial = Cluster()
+    initial.CopyFrom(message)
+    initial.ClearField("health_checks")
+    return _serialize(initial)._replace(source=None)
 
 
-def _resource(name: str, type_url: str, item: Item) -> dict[str, Any]:
+def _resource(name: str, type_url: str, item: SerializedResource) -> dict[str, Any]:
     return {"name": name, "version": item.version, "resource": {"type_url": type_url, "value": item.body}}
 
 
-def _new(side: _Side, type_url: str, wanted: Mapping[str, Item]) -> list[str]:
-    has, passed = side.has[type_url], side.passed_over
-    missing = [name for name, item in wanted.items() if not is_there(item, has.get(name))]
-    if not passed:
+def _outdated_names(state: _AppStreamState, type_url: str, desired: Mapping[str, SerializedResource]) -> list[str]:
+    acked, skipped = state.acked[type_url], state.skipped
+    missing = [name for name, item in desired.items() if not matches_version(item, acked.get(name))]
+    if not skipped:
         return missing
-    return [name for name in missing if passed.isdisjoint((type_url, n) for n in (name, _listener(name)))]
+    return [name for name in missing if skipped.isdisjoint((type_url, n) for n in (name, _listener_name(name)))]
 
 
-def _separately(side: _Side, type_url: str, names: list[str]) -> list[str]:
-    """One of those that were refused together, or all when there is none."""
-    return [name for name in names if (type_url, name) in side.alone][:1] or names
+def _one_suspect_or_all(state: _AppStreamState, type_url: str, names: list[str]) -> list[str]:
+    """Return one of the names that were rejected together, or all names if none was."""
+    return [name for name in names if (type_url, name) in state.suspects][:1] or names
 
 
-def _listener(name: str) -> str:
+def _listener_name(name: str) -> str:
     return name.partition("#")[0]
 
 
-def is_there(item: Item, version: str | None) -> bool:
-    """Whole, or in its first form."""
-    return version == item.version or (item.first is not None and version == item.first.version)
+def matches_version(item: SerializedResource, version: str | None) -> bool:
+    """Return whether `version` is that of the resource's full or initial form."""
+    return version == item.version or (item.initial is not None and version == item.initial.version)
 
 
-def _drop(named: dict[str, str], names: Iterable[str]) -> None:
+def _drop(by_name: dict[str, str], names: Iterable[str]) -> None:
     for name in names:
-        named.pop(name, None)
+        by_name.pop(name, None)

@@ -1,4 +1,4 @@
-"""The server from which Envoy has its configuration: incremental, aggregated discovery over a unix socket."""
+"""The xDS server that configures Envoy: the incremental Aggregated Discovery Service (ADS) on a Unix socket."""
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping
@@ -12,228 +12,266 @@ import structlog
 from envoy.service.discovery.v3.discovery_pb2 import DeltaDiscoveryRequest, DeltaDiscoveryResponse
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, PrerequisiteMissing
-from iarnet.gateway.envoy.config.resources import Resources
-from iarnet.gateway.envoy.xds.delta_stream import Batch, Conversation, Items, app_of, is_there, items
-from iarnet.gateway.envoy.xds.outbox import Outbox
+from iarnet.gateway.envoy.config.resources import XdsResources
+from iarnet.gateway.envoy.xds.delta_stream import (
+    DeltaXdsStream,
+    ResourceBatch,
+    SerializedResources,
+    app_of_resource,
+    matches_version,
+    serialize_resources,
+)
+from iarnet.gateway.envoy.xds.outbox import XdsResponseQueue
 
 _SERVICE = "envoy.service.discovery.v3.AggregatedDiscoveryService"
 _METHOD = "DeltaAggregatedResources"
-# An Envoy that connects again tells all that it has in one message.
-_OPTIONS = (("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1))
-_NAMED = 5
-# A port that something else holds may be free again by then.
-_AGAIN_S = 30.0
+# A reconnecting Envoy lists all its resources in a single message.
+_GRPC_OPTIONS = (("grpc.max_receive_message_length", -1), ("grpc.max_send_message_length", -1))
+_MAX_NAMES_IN_ERROR = 5
+# Rejected resources are retried, because a port that was in use may have become free.
+_RETRY_INTERVAL_S = 30.0
 
 log = structlog.get_logger()
 
 
 @dataclass
-class _App:
-    """`good` is what was accepted last; `settled` is set while Envoy has what it is to have; `insists`: see `put`.
+class _AppState:
+    """The server's state for one app.
 
-    `refusal`: why it went back to `good`; `left_out`: what it does without, by type and name, and why.
+    Attributes:
+        desired: The resources that Envoy should have.
+        last_good: The resources that Envoy last accepted.
+        skip_rejected: See `AdsServer.put`.
+        rejection: The reason why `desired` was rolled back to `last_good`.
+        rejected_resources: The reason why each skipped resource was rejected, by type URL and name.
+        in_sync: Set while Envoy has the desired resources.
     """
 
-    wanted: Items
-    good: Items
-    insists: bool = False
-    refusal: GatewayRefused | None = None
-    left_out: dict[tuple[str, str], str] = field(default_factory=dict)
-    settled: asyncio.Event = field(default_factory=asyncio.Event)
+    desired: SerializedResources
+    last_good: SerializedResources
+    skip_rejected: bool = False
+    rejection: GatewayRefused | None = None
+    rejected_resources: dict[tuple[str, str], str] = field(default_factory=dict)
+    in_sync: asyncio.Event = field(default_factory=asyncio.Event)
 
 
 class AdsServer:
-    """What each app wants, and the conversation with the Envoy that connected last.
+    """An ADS server that holds each app's desired resources and streams them to the most recently connected Envoy.
 
-    A change of one app costs only that app. Whatever Envoy has of an app that was not put before `start`, goes.
+    The cost of an update depends only on the app that changed. Envoy's resources of any app that was not `put` before
+    `start` are removed.
     """
 
     def __init__(self) -> None:
-        self._apps: dict[str, _App] = {}
+        self._apps: dict[str, _AppState] = {}
         self._server: grpc.aio.Server | None = None
-        self._talk: Conversation | None = None
-        self._before: Conversation | None = None
-        self._unsettled: set[str] = set()
-        self._first: set[str] = set()
-        self._outgoing = Outbox(Conversation(), self._advance)
+        self._stream: DeltaXdsStream | None = None
+        self._previous_stream: DeltaXdsStream | None = None
+        self._out_of_sync: set[str] = set()
+        self._upgrade_candidates: set[str] = set()
+        self._responses = XdsResponseQueue(DeltaXdsStream(), self._enqueue_updates)
 
     async def start(self, path: Path) -> None:
-        """Listen there. What has been put until now counts as accepted: a part that is refused is left out.
+        """Listen on the Unix socket `path`. Raises `PrerequisiteMissing`.
 
-        Raises `PrerequisiteMissing`.
+        Resources that were put earlier count as accepted: if Envoy rejects one, it is skipped rather than rolled
+        back.
         """
-        self._server = grpc.aio.server(options=_OPTIONS)
+        self._server = grpc.aio.server(options=_GRPC_OPTIONS)
         handler = grpc.stream_stream_rpc_method_handler(
-            self._stream, DeltaDiscoveryRequest.FromString, DeltaDiscoveryResponse.SerializeToString
+            self._serve_stream, DeltaDiscoveryRequest.FromString, DeltaDiscoveryResponse.SerializeToString
         )
         self._server.add_generic_rpc_handlers((grpc.method_handlers_generic_handler(_SERVICE, {_METHOD: handler}),))
         try:
             self._server.add_insecure_port(f"unix:{path}")
         except RuntimeError as error:
-            raise PrerequisiteMissing(f"{path} can't be listened on: {error}", where=str(path)) from error
+            raise PrerequisiteMissing(f"Cannot listen on {path}: {error}", where=str(path)) from error
         await self._server.start()
 
     async def stop(self) -> None:
-        """Envoy goes on with what it has."""
+        """Stop the server. Envoy keeps its current configuration."""
         if self._server is not None:
             await self._server.stop(grace=None)
             self._server = None
 
-    def put(self, app: str, resources: Resources, *, insist: bool = False) -> None:
-        """Replace what the app had; nothing removes it. Names of resources begin with the app's and a slash.
+    def put(self, app: str, resources: XdsResources, *, skip_rejected: bool = False) -> None:
+        """Replace an app's resources; an empty set removes the app. Resource names must start with `<app>/`.
 
-        With `insist`, what Envoy refuses is left out and tried again, instead of going back to what it had before.
+        If Envoy rejects a resource, the app is rolled back to its last accepted resources. With `skip_rejected`, the
+        resource is skipped and retried later instead.
         """
         state = self._apps.get(app)
-        wanted = items(resources, state.wanted if state else None)
-        if foreign := [name for named in wanted.values() for name in named if app_of(name) != app]:
-            raise ValueError(f"resources of another app than {app}: {foreign}")
+        desired = serialize_resources(resources, state.desired if state else None)
+        if foreign := [name for by_name in desired.values() for name in by_name if app_of_resource(name) != app]:
+            raise ValueError(f"resources do not belong to app {app}: {foreign}")
         if state is None:
-            state = self._apps[app] = _App(wanted, {})
-        self._unsettled.add(app)
-        state.wanted, state.refusal, state.insists, state.left_out = wanted, None, insist, {}
+            state = self._apps[app] = _AppState(desired, {})
+        self._out_of_sync.add(app)
+        state.desired, state.rejection, state.skip_rejected, state.rejected_resources = (
+            desired,
+            None,
+            skip_rejected,
+            {},
+        )
         if self._server is None:
-            state.good = wanted
-        state.settled.clear()
-        if self._talk is not None:
-            self._talk.reconsider(app)
-            self._outgoing.consider([app])
+            state.last_good = desired
+        state.in_sync.clear()
+        if self._stream is not None:
+            self._stream.retry_skipped(app)
+            self._responses.mark_dirty([app])
 
-    def left_out(self, app: str) -> Mapping[tuple[str, str], str]:
-        """What Envoy does without for now, by type and name, and why."""
-        return state.left_out if (state := self._apps.get(app)) else {}
+    def rejected_resources(self, app: str) -> Mapping[tuple[str, str], str]:
+        """Return the reason why each of the app's skipped resources was rejected, by type URL and name."""
+        return state.rejected_resources if (state := self._apps.get(app)) else {}
 
-    async def settled(self, app: str, timeout_s: float) -> None:
-        """Return once Envoy has accepted what was put last for the app, endpoints and routes included.
+    async def wait_until_applied(self, app: str, timeout_s: float) -> None:
+        """Wait until Envoy has accepted the app's latest resources, including endpoints and routes.
 
-        Raises `GatewayRefused` with Envoy's reason when it did not: then it has what it had accepted before. Of what
-        is insisted on it has the rest then, and `left_out` says why.
-        Raises `GatewayUnavailable` when it has not answered in time.
+        Skipped resources don't raise an error; see `rejected_resources`.
+
+        Raises:
+            GatewayRefused: Envoy rejected the update and keeps the last accepted resources.
+            GatewayUnavailable: Envoy did not respond in time.
         """
         state = self._apps.get(app)
         if state is None:
             return
         with suppress(TimeoutError):
-            await asyncio.wait_for(state.settled.wait(), timeout_s)
-        if state.refusal is not None:
-            raise state.refusal
-        if not state.settled.is_set():
-            raise self._unanswered(app, state, timeout_s)
+            await asyncio.wait_for(state.in_sync.wait(), timeout_s)
+        if state.rejection is not None:
+            raise state.rejection
+        if not state.in_sync.is_set():
+            raise self._timeout_error(app, state, timeout_s)
 
-    async def _stream(self, requests: AsyncIterator[Any], _: object) -> AsyncIterator[Any]:
-        """One connection. The newest counts: an Envoy that died may not have been missed yet."""
-        talk = self._talk = Conversation(self._before)
-        self._before = talk
-        outgoing = self._outgoing = Outbox(talk, self._advance)
-        self._unsettled, self._first = set(self._apps), set()
+    async def _serve_stream(self, requests: AsyncIterator[Any], _: object) -> AsyncIterator[Any]:
+        """Serve one connection.
+
+        The newest one wins, because the death of a previous Envoy may not have been noticed.
+        """
+        stream = self._stream = DeltaXdsStream(self._previous_stream)
+        self._previous_stream = stream
+        responses = self._responses = XdsResponseQueue(stream, self._enqueue_updates)
+        self._out_of_sync, self._upgrade_candidates = set(self._apps), set()
         for state in self._apps.values():
-            state.settled.clear()
-        listening = asyncio.create_task(self._listen(requests, talk, outgoing))
+            state.in_sync.clear()
+        receiver = asyncio.create_task(self._receive(requests, stream, responses))
         try:
-            while (response := await outgoing.get()) is not None:
+            while (response := await responses.get()) is not None:
                 yield response
-            await listening
+            await receiver
         finally:
-            listening.cancel()
-            if self._talk is talk:
-                self._talk = None
+            receiver.cancel()
+            if self._stream is stream:
+                self._stream = None
 
-    async def _listen(self, requests: AsyncIterator[Any], talk: Conversation, outgoing: Outbox) -> None:
+    async def _receive(
+        self, requests: AsyncIterator[Any], stream: DeltaXdsStream, responses: XdsResponseQueue
+    ) -> None:
         try:
             async for request in requests:
-                if self._talk is not talk:
+                if self._stream is not stream:
                     break
-                self._hear(request, talk)
+                self._handle_request(request, stream)
         finally:
-            outgoing.put(None)
+            responses.put(None)
 
-    def _hear(self, request: DeltaDiscoveryRequest, talk: Conversation) -> None:
-        opens = talk.opens(request)
-        answer = talk.hear(request)
-        if opens:
-            self._outgoing.put(talk.empty(request.type_url))
-        if answer.refused is not None:
-            self._refused(answer.refused, answer.reason, talk)
-        self._outgoing.consider(talk.apps | self._apps.keys() if opens else answer.apps)
+    def _handle_request(self, request: DeltaDiscoveryRequest, stream: DeltaXdsStream) -> None:
+        is_initial = stream.is_initial_request(request)
+        result = stream.handle_request(request)
+        if is_initial:
+            self._responses.put(stream.empty_response(request.type_url))
+        if result.rejected is not None:
+            self._handle_rejection(result.rejected, result.reason, stream)
+        self._responses.mark_dirty(stream.apps | self._apps.keys() if is_initial else result.apps)
 
-    def _advance(self, app: str) -> None:
-        talk, state = self._talk, self._apps.get(app)
-        if talk is None:
+    def _enqueue_updates(self, app: str) -> None:
+        stream, state = self._stream, self._apps.get(app)
+        if stream is None:
             return
-        wanted = state.wanted if state else {}
-        while response := talk.next(app, wanted):
-            self._outgoing.put(response)
-        if talk.complete(app, wanted):
-            self._settle(app, state, talk)
-            self._complete(talk)
+        desired = state.desired if state else {}
+        while response := stream.next_response(app, desired):
+            self._responses.put(response)
+        if stream.is_in_sync(app, desired):
+            self._mark_in_sync(app, state, stream)
+            self._upgrade_clusters(stream)
 
-    def _complete(self, talk: Conversation) -> None:
-        """What is there in its first form becomes whole, but not before everybody has that: Envoy may accept nothing
-        more until it has asked all endpoints, or has waited for them."""
-        if self._unsettled:
+    def _upgrade_clusters(self, stream: DeltaXdsStream) -> None:
+        """Upgrade clusters to their full form once all apps are in sync.
+
+        Upgrading earlier could delay other apps: Envoy may accept nothing else until it has health-checked all
+        endpoints or timed out.
+        """
+        if self._out_of_sync:
             return
-        apps, self._first = self._first, set()
+        apps, self._upgrade_candidates = self._upgrade_candidates, set()
         for app in apps & self._apps.keys():
-            wanted = self._apps[app].wanted
-            response = talk.replace(app, wanted)
+            desired = self._apps[app].desired
+            response = stream.upgrade_clusters(app, desired)
             while response:
-                self._outgoing.put(response)
-                response = talk.next(app, wanted)
+                self._responses.put(response)
+                response = stream.next_response(app, desired)
 
-    def _settle(self, app: str, state: _App | None, talk: Conversation) -> None:
-        self._unsettled.discard(app)
-        self._first.add(app)
+    def _mark_in_sync(self, app: str, state: _AppState | None, stream: DeltaXdsStream) -> None:
+        self._out_of_sync.discard(app)
+        self._upgrade_candidates.add(app)
         if state is not None:
-            passed = talk.passed_over(app)
-            state.left_out = {key: why for key, why in state.left_out.items() if key in passed}
-            state.good = state.wanted
-            state.settled.set()
-        if state is None or not (state.refusal or any(state.wanted.values())):
+            skipped = stream.skipped_resources(app)
+            state.rejected_resources = {
+                key: cause for key, cause in state.rejected_resources.items() if key in skipped
+            }
+            state.last_good = state.desired
+            state.in_sync.set()
+        if state is None or not (state.rejection or any(state.desired.values())):
             self._apps.pop(app, None)
-            talk.forget(app)
+            stream.remove_app(app)
 
-    def _refused(self, batch: Batch, reason: str, talk: Conversation) -> None:
-        """Go back to what was accepted last; what was part of that can only be left out for a while."""
+    def _handle_rejection(self, batch: ResourceBatch, reason: str, stream: DeltaXdsStream) -> None:
+        """Roll back to the last accepted resources.
+
+        A resource that was among those is skipped for a while instead.
+        """
         state = self._apps.get(batch.app)
         name = next(iter(batch.versions), batch.app)
-        why = _why(name, reason)
-        log.warning("Envoy refuses a configuration", app=batch.app, where=name, reason=reason)
-        if batch.replaces:
-            return  # what it was to replace stays
-        if state is None or state.insists or _is_part(batch, state.good):
+        cause = _extract_cause(name, reason)
+        log.warning("Envoy rejected a configuration", app=batch.app, where=name, reason=reason)
+        if batch.is_upgrade:
+            return  # the cluster stays in its initial form
+        if state is None or state.skip_rejected or _was_accepted(batch, state.last_good):
             if state:
-                state.left_out[batch.type, name] = why
-            talk.pass_over(batch)
-            asyncio.get_running_loop().call_later(_AGAIN_S, self._try_again, batch.app, talk)
+                state.rejected_resources[batch.type, name] = cause
+            stream.skip_batch(batch)
+            asyncio.get_running_loop().call_later(_RETRY_INTERVAL_S, self._retry_skipped, batch.app, stream)
         else:
-            state.refusal = state.refusal or GatewayRefused(
-                f"Envoy does not accept {name}: {why}",
+            state.rejection = state.rejection or GatewayRefused(
+                f"Envoy rejected {name}: {cause}",
                 where=name,
-                hint="What was accepted last goes on. Change what the reason names, and try again.",
+                hint="The previous configuration is still active. Fix the reported problem and try again.",
             )
-            state.wanted = state.good
+            state.desired = state.last_good
 
-    def _try_again(self, app: str, talk: Conversation) -> None:
-        if self._talk is talk:
-            talk.reconsider(app)
-            self._outgoing.consider([app])
+    def _retry_skipped(self, app: str, stream: DeltaXdsStream) -> None:
+        if self._stream is stream:
+            stream.retry_skipped(app)
+            self._responses.mark_dirty([app])
 
-    def _unanswered(self, app: str, state: _App, timeout_s: float) -> GatewayUnavailable:
-        if self._talk is None:
-            return GatewayUnavailable("No Envoy is connected.", where=app, hint="Its log says why; try again.")
-        missing = ", ".join(self._talk.missing(app, state.wanted)[:_NAMED])
+    def _timeout_error(self, app: str, state: _AppState, timeout_s: float) -> GatewayUnavailable:
+        if self._stream is None:
+            return GatewayUnavailable("Envoy is not connected.", where=app, hint="Check Envoy's log, then try again.")
+        missing = ", ".join(self._stream.pending_names(app, state.desired)[:_MAX_NAMES_IN_ERROR])
         return GatewayUnavailable(
-            f"Envoy has not taken over {missing or 'the configuration'} within {timeout_s:g} s.", where=app
+            f"Envoy did not apply {missing or 'the configuration'} within {timeout_s:g} s.", where=app
         )
 
 
-def _is_part(batch: Batch, good: Items) -> bool:
-    named = good.get(batch.type, {})
-    return all(is_there(named[name], v) if name in named else v is None for name, v in batch.versions.items())
+def _was_accepted(batch: ResourceBatch, last_good: SerializedResources) -> bool:
+    by_name = last_good.get(batch.type, {})
+    return all(
+        matches_version(by_name[name], v) if name in by_name else v is None for name, v in batch.versions.items()
+    )
 
 
-def _why(name: str, reason: str) -> str:
-    """The sentence that says it. Before that may come all that was refused, and how it was looked through."""
+def _extract_cause(name: str, reason: str) -> str:
+    """Extract the cause from Envoy's error detail, which may start with a dump of the rejected resource."""
     last = reason.strip().rpartition("\n")[2].removeprefix(": ")
     if " | caused by " in last:
         return last.rpartition(" | caused by ")[2].removesuffix(")")

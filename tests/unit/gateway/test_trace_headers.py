@@ -1,10 +1,10 @@
-"""Headers that tell which requests belong together go through a real Envoy as they are."""
+"""Tracing headers pass through a real Envoy unchanged."""
 
 import httpx
 
-from iarnet.gateway.envoy.config.resources import resources
+from iarnet.gateway.envoy.config.resources import build_xds_resources
+from tests.unit.gateway.backends import Backends, endpoint, free_port, service
 from tests.unit.gateway.file_envoy import FileEnvoy
-from tests.unit.gateway.instances import Run, endpoint, free_port, service
 
 TRACE = {
     "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
@@ -15,14 +15,16 @@ TRACE = {
     "x-request-id": "7b8ad6e8-0c3f-9ab0-8a68-5b3c7b9a1f00",
     "x-correlation-id": "mine, not a UUID",
 }
-"""The request's ID has at its 15th place what Envoy would take for a decision about tracing of its own."""
+"""The 15th character of the request ID is one that Envoy would treat as its own tracing decision."""
 
 
-async def test_they_arrive_unchanged_from_neighbours_and_from_outside(envoy: FileEnvoy, run: Run) -> None:
+async def test_trace_headers_are_unchanged_on_internal_and_published_ports(
+    envoy: FileEnvoy, backends: Backends
+) -> None:
     port, published = free_port(), free_port()
-    web = await run.web("127.0.1.1", port)
+    web = await backends.web("127.0.1.1", port)
     await envoy.start(
-        resources([service(port=port, host_port=published)], [endpoint()], [], publish_address="127.0.0.2")
+        build_xds_resources([service(port=port, host_port=published)], [endpoint()], [], publish_address="127.0.0.2")
     )
     async with httpx.AsyncClient() as http:
         for url in (f"http://127.0.0.1:{port}", f"http://127.0.0.2:{published}"):
@@ -32,10 +34,10 @@ async def test_they_arrive_unchanged_from_neighbours_and_from_outside(envoy: Fil
         assert {name: headers[name] for name in TRACE} == TRACE
 
 
-async def test_who_brings_no_id_gets_one_and_only_that(envoy: FileEnvoy, run: Run) -> None:
+async def test_generates_only_a_missing_request_id(envoy: FileEnvoy, backends: Backends) -> None:
     port = free_port()
-    web = await run.web("127.0.1.1", port)
-    await envoy.start(resources([service(port=port)], [endpoint()], [], publish_address="127.0.0.2"))
+    web = await backends.web("127.0.1.1", port)
+    await envoy.start(build_xds_resources([service(port=port)], [endpoint()], [], publish_address="127.0.0.2"))
     async with httpx.AsyncClient() as http:
         for _ in range(2):
             await http.get(f"http://127.0.0.1:{port}")

@@ -1,4 +1,4 @@
-"""Certificates of every kind that people bring."""
+"""Factories for the kinds of certificates and keys that users upload."""
 
 from datetime import UTC, datetime, timedelta
 from functools import cache
@@ -18,19 +18,19 @@ NOW = datetime(2026, 6, 1, 12, tzinfo=UTC)
 Key = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey | ed25519.Ed25519PrivateKey
 
 
-def named(common: str) -> x509.Name:
-    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)])
+def x509_name(common_name: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
 
 
-def curve() -> ec.EllipticCurvePrivateKey:
+def ec_key() -> ec.EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
 @cache
 def issuer(name: str = "Example Authority") -> tuple[ec.EllipticCurvePrivateKey, x509.Certificate]:
-    key = curve()
+    key = ec_key()
     ca = x509.BasicConstraints(ca=True, path_length=None)
-    builder = _builder(key, named(name), named(name), NOW - timedelta(days=900), NOW + timedelta(days=900))
+    builder = _builder(key, x509_name(name), x509_name(name), NOW - timedelta(days=900), NOW + timedelta(days=900))
     return key, builder.add_extension(ca, critical=True).sign(key, SHA256())
 
 
@@ -42,7 +42,7 @@ def leaf(
     use: ObjectIdentifier | None = ExtendedKeyUsageOID.SERVER_AUTH,
 ) -> x509.Certificate:
     signer, authority = issuer()
-    builder = _builder(key, named("someone"), authority.subject, begin, end)
+    builder = _builder(key, x509_name("someone"), authority.subject, begin, end)
     if names:
         builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(n) for n in names]), critical=False)
     if use:
@@ -55,15 +55,17 @@ def pem(*certificates: x509.Certificate) -> str:
 
 
 def key_pem(key: Key, password: bytes = b"") -> str:
-    sealed = BestAvailableEncryption(password) if password else NoEncryption()
-    return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, sealed).decode()
+    encryption = BestAvailableEncryption(password) if password else NoEncryption()
+    return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, encryption).decode()
 
 
-def _builder(key: Key, subject: x509.Name, by: x509.Name, begin: datetime, end: datetime) -> x509.CertificateBuilder:
+def _builder(
+    key: Key, subject: x509.Name, issuer_name: x509.Name, begin: datetime, end: datetime
+) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()
         .subject_name(subject)
-        .issuer_name(by)
+        .issuer_name(issuer_name)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
         .not_valid_before(begin)

@@ -1,4 +1,4 @@
-"""Small servers in the place of instances, and what the registry knows of them."""
+"""Small backend servers that stand in for instances, and factories for services and endpoints."""
 
 import asyncio
 import socket
@@ -11,14 +11,14 @@ from iarnet.models.traffic import Endpoint, Service
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
-def service(component: str = "api", port: int = 8080, protocol: str = "http", **more: Any) -> Service:
+def service(component: str = "api", port: int = 8080, protocol: str = "http", **overrides: Any) -> Service:
     fields = {"app": "shop", "provider_id": "local", "address": "127.0.0.1", "subnet": "127.0.0.0/8"}
-    return Service(component=component, port=port, protocol=protocol, **{**fields, **more})
+    return Service(component=component, port=port, protocol=protocol, **{**fields, **overrides})
 
 
-def endpoint(component: str = "api", address: str = "127.0.1.1", **more: Any) -> Endpoint:
+def endpoint(component: str = "api", address: str = "127.0.1.1", **overrides: Any) -> Endpoint:
     fields = {"app": "shop", "provider_id": "local", "instance": f"{component}-{address}", "revision": 1}
-    return Endpoint(component=component, address=address, **{**fields, **more})
+    return Endpoint(component=component, address=address, **{**fields, **overrides})
 
 
 def free_port(kind: int = socket.SOCK_STREAM) -> int:
@@ -27,8 +27,8 @@ def free_port(kind: int = socket.SOCK_STREAM) -> int:
         return int(s.getsockname()[1])
 
 
-class Web:
-    """Answers every request with its name and keeps what it was sent."""
+class HttpBackend:
+    """An HTTP handler that responds with its name and records the requests it receives."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -43,8 +43,8 @@ class Web:
             if "upgrade" in headers:
                 writer.write(b"HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n\r\n")
                 return await echo(reader, writer)
-            answer = self.name.encode()
-            writer.write(b"HTTP/1.1 200 OK\r\nserver: mine\r\ncontent-length: %d\r\n\r\n" % len(answer) + answer)
+            name = self.name.encode()
+            writer.write(b"HTTP/1.1 200 OK\r\nserver: mine\r\ncontent-length: %d\r\n\r\n" % len(name) + name)
             await writer.drain()
         return None
 
@@ -55,7 +55,7 @@ async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
         await writer.drain()
 
 
-class Echo(asyncio.DatagramProtocol):
+class UdpEcho(asyncio.DatagramProtocol):
     def connection_made(self, transport: Any) -> None:
         self._transport = transport
 
@@ -63,12 +63,12 @@ class Echo(asyncio.DatagramProtocol):
         self._transport.sendto(data, addr)
 
 
-class Run:
-    def __init__(self, ended: AsyncExitStack) -> None:
-        self._ended = ended
+class Backends:
+    def __init__(self, stack: AsyncExitStack) -> None:
+        self._stack = stack
 
-    async def web(self, address: str, port: int, name: str = "") -> Web:
-        web = Web(name or address)
+    async def web(self, address: str, port: int, name: str = "") -> HttpBackend:
+        web = HttpBackend(name or address)
         await self.tcp(address, port, web)
         return web
 
@@ -77,14 +77,14 @@ class Run:
             try:
                 await handler(reader, writer)
             except (asyncio.IncompleteReadError, ConnectionError):
-                pass  # the other side is done
+                pass  # the client disconnected
             finally:
                 writer.close()
 
         server = await asyncio.start_server(serve, address, port)
-        self._ended.callback(server.close)
+        self._stack.callback(server.close)
 
     async def udp(self, address: str, port: int) -> None:
         loop = asyncio.get_running_loop()
-        transport, _ = await loop.create_datagram_endpoint(Echo, local_addr=(address, port))
-        self._ended.callback(transport.close)
+        transport, _ = await loop.create_datagram_endpoint(UdpEcho, local_addr=(address, port))
+        self._stack.callback(transport.close)
