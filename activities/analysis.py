@@ -1,42 +1,48 @@
-"""From a tree to components, once per tree."""
+"""Activity that analyzes a source tree. Results are cached per tree."""
 
 from temporalio import activity
 
-from activities.heartbeat import heartbeating
-from iarnet.analysis_service.base import Analyser, edition, is_current, is_final
+from activities.heartbeat import auto_heartbeat
+from iarnet.analysis_service.base import Analyzer, analyzer_digest, is_analysis_current, is_analysis_final
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
-from iarnet.models.source import Source
+from iarnet.models.source import SourceSnapshot
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult
 from iarnet.store.base import Store
 
 
-class Analyzing:
-    def __init__(self, store: Store, analyser: Analyser) -> None:
+class AnalysisActivities:
+    """Activities that detect an application's components and edges."""
+
+    def __init__(self, store: Store, analyzer: Analyzer) -> None:
         self._store = store
-        self._analyser = analyser
+        self._analyzer = analyzer
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:
-        """Analyse the tree of a commit, or return what is stored for it and still would be said."""
-        async with heartbeating():
-            source = await self._store.facts.source(request.app, request.commit)
+        """Analyze a commit's tree, or return the stored analysis if it is current and final.
+
+        Raises:
+            NotFound: The commit has not been imported.
+        """
+        async with auto_heartbeat():
+            source = await self._store.revisions.get_source(request.app, request.commit)
             if source is None:
                 raise NotFound(
                     f"{request.app} has no imported commit {request.commit or ''}".rstrip() + ".",
                     where=request.app,
                     hint=f"iarnet import {request.app}",
                 )
-            analysis = await self._store.facts.analysis(request.app, source.part)
-            if analysis is not None and is_current(analysis) and is_final(analysis):
-                return _result(source, analysis, cached=True)
-            found = await self._analyser.analyze(request.app, source.tree, source.git.subdir)
-            found = found.model_copy(update={"tree": source.part, "analyzer_digest": edition()})
-            await self._store.facts.save_analysis(request.app, found)
-            return _result(source, found, cached=False)
+            analysis = await self._store.revisions.get_analysis(request.app, source.app_tree)
+            if analysis is not None and is_analysis_current(analysis) and is_analysis_final(analysis):
+                return _to_result(source, analysis, cached=True)
+            fresh = await self._analyzer.analyze(request.app, source.tree, source.git.subdir)
+            fresh = fresh.model_copy(update={"tree": source.app_tree, "analyzer_digest": analyzer_digest()})
+            await self._store.revisions.save_analysis(request.app, fresh)
+            return _to_result(source, fresh, cached=False)
 
 
-def _result(source: Source, analysis: Analysis, *, cached: bool) -> AnalyzeResult:
+def _to_result(source: SourceSnapshot, analysis: Analysis, *, cached: bool) -> AnalyzeResult:
     return AnalyzeResult(
         app=source.app,
         commit=source.commit,

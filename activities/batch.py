@@ -1,4 +1,4 @@
-"""Many operations in one activity: the first attempt at each. What it leaves open, its run tries one by one."""
+"""Activity that makes the first attempt at many operations. The workflow retries unfinished ones individually."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -7,105 +7,112 @@ from contextlib import suppress
 from temporalio import activity
 from temporalio.service import RPCError
 
-from activities.errors import failure_of, redacted, typed
-from activities.heartbeat import heartbeating
-from activities.instances import Deploying
+from activities.errors import failure_to_application_error, redact_error, to_failure
+from activities.heartbeat import auto_heartbeat
+from activities.instances import InstanceActivities
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import BatchProgress, OperationBatch, OperationInput, Step
-from iarnet.models.workflow_io import Failure
-from iarnet.secrets.base import Secrets
+from iarnet.models.activity_io import BatchProgress, BatchStep, OperationBatch, OperationInput
+from iarnet.models.deployment import DeploymentFailure
+from iarnet.secrets.base import SecretStore
 
-_TELL_S = 1.0
+_PROGRESS_INTERVAL_S = 1.0
 
 
-class Batching:
-    def __init__(self, deploying: Deploying, secrets: Secrets) -> None:
+class BatchActivities:
+    """Activities that execute a batch of plan operations."""
+
+    def __init__(self, instances: InstanceActivities, secrets: SecretStore) -> None:
         self._secrets = secrets
-        self._effects: dict[str, Callable[[OperationInput], Awaitable[object]]] = {
-            "pull": deploying.pull_image,
-            "deploy": deploying.deploy_instance,
-            "ready": deploying.await_instance,
-            "remove": deploying.remove_instance,
+        self._handlers: dict[str, Callable[[OperationInput], Awaitable[object]]] = {
+            "pull": instances.pull_image,
+            "deploy": instances.deploy_instance,
+            "ready": instances.await_instance,
+            "remove": instances.remove_instance,
         }
 
     @activity.defn
     async def execute_batch(self, batch: OperationBatch) -> BatchProgress:
-        """Each as soon as those that it stands behind are done. Its run hears once a second what has happened, and
-        of the rest by the result. It fails with the first of them that has, so that the timeline shows where."""
-        untold: list[Step] = []
-        telling = asyncio.create_task(_keep_telling(batch.signal, untold))
+        """Execute each operation as soon as its dependencies have succeeded.
+
+        Progress is signaled to the workflow once a second, and the result carries the remaining steps. If an
+        operation fails permanently, the activity raises that failure so that it is visible in the Temporal timeline.
+        """
+        unsent: list[BatchStep] = []
+        reporter = asyncio.create_task(_report_periodically(batch.signal, unsent))
         try:
-            async with heartbeating():
-                failures = await _Pass(batch, self._attempt, untold.append).run()
+            async with auto_heartbeat():
+                failures = await _BatchRun(batch, self._attempt, unsent.append).run()
         finally:
-            telling.cancel()
+            reporter.cancel()
         if failures:
-            await _tell(batch.signal, untold)
-            raise typed(failures[0])
-        return BatchProgress(steps=tuple(untold))
+            await _signal_progress(batch.signal, unsent)
+            raise failure_to_application_error(failures[0])
+        return BatchProgress(steps=tuple(unsent))
 
-    async def _attempt(self, effect: OperationInput) -> Step | None:
-        """How it ended; None where another attempt may end otherwise."""
-        operation = effect.operation
+    async def _attempt(self, op_input: OperationInput) -> BatchStep | None:
+        """Attempt one operation and return its final step, or None if it should be retried."""
+        operation = op_input.operation
         try:
-            await self._effects[operation.kind](effect)
+            await self._handlers[operation.kind](op_input)
         except IarnetError as error:
-            activity.logger.info("refused: %s", error.code)
-            failure = failure_of(redacted(error, self._secrets))
-            return None if error.retryable else Step(operation=operation.id, state="failed", failure=failure)
+            activity.logger.info("operation failed: %s", error.code)
+            failure = to_failure(redact_error(error, self._secrets))
+            return None if error.retryable else BatchStep(operation=operation.id, state="failed", failure=failure)
         except Exception:
-            activity.logger.exception("unexpected")
+            activity.logger.exception("unexpected error")
             return None
-        return Step(operation=operation.id, state="done")
+        return BatchStep(operation=operation.id, state="done")
 
 
-class _Pass:
-    """Once through a batch."""
+class _BatchRun:
+    """One pass over the operations of a batch."""
 
     def __init__(
         self,
         batch: OperationBatch,
-        attempt: Callable[[OperationInput], Awaitable[Step | None]],
-        note: Callable[[Step], None],
+        attempt: Callable[[OperationInput], Awaitable[BatchStep | None]],
+        on_step: Callable[[BatchStep], None],
     ) -> None:
         self._batch = batch
         self._attempt = attempt
-        self._note = note
-        self._failures: list[Failure] = []
+        self._on_step = on_step
+        self._failures: list[DeploymentFailure] = []
         self._tasks: dict[str, asyncio.Task[bool]] = {}
 
-    async def run(self) -> list[Failure]:
-        """Cancelled, it waits for what it has cancelled."""
+    async def run(self) -> list[DeploymentFailure]:
+        """Run all operations and return the failures. On cancellation, wait for the cancelled operations."""
         async with asyncio.TaskGroup() as group:
-            self._tasks = {each.operation.id: group.create_task(self._done(each)) for each in self._batch.operations}
+            self._tasks = {
+                each.operation.id: group.create_task(self._run_operation(each)) for each in self._batch.operations
+            }
         return self._failures
 
-    async def _done(self, effect: OperationInput) -> bool:
-        if before := [self._tasks[id] for id in effect.operation.after if id in self._tasks]:
-            await asyncio.wait(before)
+    async def _run_operation(self, op_input: OperationInput) -> bool:
+        if dependencies := [self._tasks[id] for id in op_input.operation.after if id in self._tasks]:
+            await asyncio.wait(dependencies)
         stopped = self._failures and not self._batch.rolling_back
-        if stopped or not all(each.result() for each in before):
+        if stopped or not all(each.result() for each in dependencies):
             return False
-        self._note(Step(operation=effect.operation.id, state="started"))
-        if (end := await self._attempt(effect)) is None:
+        self._on_step(BatchStep(operation=op_input.operation.id, state="started"))
+        if (step := await self._attempt(op_input)) is None:
             return False
-        self._note(end)
-        if end.failure:
-            self._failures.append(end.failure)
-        return end.state == "done"
+        self._on_step(step)
+        if step.failure:
+            self._failures.append(step.failure)
+        return step.state == "done"
 
 
-async def _keep_telling(signal: str, untold: list[Step]) -> None:
+async def _report_periodically(signal: str, unsent: list[BatchStep]) -> None:
     while True:
-        await asyncio.sleep(_TELL_S)
-        await _tell(signal, untold)
+        await asyncio.sleep(_PROGRESS_INTERVAL_S)
+        await _signal_progress(signal, unsent)
 
 
-async def _tell(signal: str, untold: list[Step]) -> None:
-    """What can't be told now is told with the next, or left open: the work does not wait for Temporal."""
+async def _signal_progress(signal: str, unsent: list[BatchStep]) -> None:
+    """Signal the unsent steps. On error they are kept for the next signal, so that work never waits for Temporal."""
     info = activity.info()
     run = activity.client().get_workflow_handle(info.workflow_id or "", run_id=info.workflow_run_id)
-    if steps := tuple(untold):
+    if steps := tuple(unsent):
         with suppress(RPCError):
             await run.signal(signal, BatchProgress(steps=steps))
-            del untold[: len(steps)]
+            del unsent[: len(steps)]

@@ -1,4 +1,4 @@
-"""Making images, with the output kept."""
+"""Activity that builds images and stores their build logs."""
 
 import asyncio
 from collections import deque
@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 from temporalio import activity
 
-from activities.heartbeat import heartbeating
+from activities.heartbeat import auto_heartbeat
 from iarnet.builds.base import Builder
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import OperationInput
@@ -15,57 +15,60 @@ from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
 
-LINES_KEPT = 2000
-"""As many as the store keeps (`iarnet.store.journal`)."""
+MAX_BUILD_LOG_LINES = 2000
+"""Matches the number of lines that the store retains."""
 
-KEPT_EVERY_S = 1.0
+LOG_SAVE_INTERVAL_S = 1.0
 
-AT_ONCE = 4
-"""Builds of a node. The others have been taken up, too, and wait here: who waits elsewhere can't tell a node that has
-much to do from one that is not there."""
+MAX_CONCURRENT_BUILDS = 4
+"""Limit per node. Further builds wait inside the activity, because a wait in the task queue would be
+indistinguishable from an unreachable node.
+"""
 
 
-class Building:
+class BuildActivities:
+    """Activities that build container images."""
+
     def __init__(self, store: Store, builder: Builder) -> None:
         self._store = store
         self._builder = builder
-        self._turns = asyncio.Semaphore(AT_ONCE)
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_BUILDS)
 
     @activity.defn
-    async def build_image(self, effect: OperationInput) -> BuildResult:
-        """Build, or find it built. The output is kept with the component, also of a build that failed."""
-        request = effect.operation.build
+    async def build_image(self, op_input: OperationInput) -> BuildResult:
+        """Build the image unless it exists. The log is stored with the component, even on failure."""
+        request = op_input.operation.build
         assert request is not None, "a build operation carries its request"
-        lines: deque[str] = deque(maxlen=LINES_KEPT)
-        async with heartbeating(), self._turns, self._keeping(request, lines):
+        lines: deque[str] = deque(maxlen=MAX_BUILD_LOG_LINES)
+        async with auto_heartbeat(), self._slots, self._saving_log(request, lines):
             try:
                 result = await self._builder.build(request, lines.append)
-                fault_injection.reached("image.built")
+                fault_injection.crash_if_armed("image.built")
             except IarnetError as error:
                 error.component = request.component
                 raise
         return result.model_copy(update={"log": result.log[-5:]})
 
     @asynccontextmanager
-    async def _keeping(self, request: BuildRequest, lines: deque[str]) -> AsyncIterator[None]:
-        """Whoever watches reads in the store what has been printed so far."""
-        task = asyncio.create_task(self._follow(request, lines))
+    async def _saving_log(self, request: BuildRequest, lines: deque[str]) -> AsyncIterator[None]:
+        """Save the log periodically while the block runs, so that clients can follow it from the store."""
+        task = asyncio.create_task(self._save_periodically(request, lines))
         try:
             yield
         finally:
             task.cancel()
-            # What fails now and then matters only if it fails in the end, too.
+            # A failed periodic save is ignored. Only the final save must succeed.
             await asyncio.gather(task, return_exceptions=True)
-            await self._keep(request, tuple(lines))
+            await self._save_log(request, tuple(lines))
 
-    async def _follow(self, request: BuildRequest, lines: deque[str]) -> None:
-        kept: tuple[str, ...] = ()
+    async def _save_periodically(self, request: BuildRequest, lines: deque[str]) -> None:
+        saved: tuple[str, ...] = ()
         while True:
-            await asyncio.sleep(KEPT_EVERY_S)
-            if (now := tuple(lines)) != kept:
-                await self._keep(request, now)
-                kept = now
+            await asyncio.sleep(LOG_SAVE_INTERVAL_S)
+            if (current := tuple(lines)) != saved:
+                await self._save_log(request, current)
+                saved = current
 
-    async def _keep(self, request: BuildRequest, lines: tuple[str, ...]) -> None:
+    async def _save_log(self, request: BuildRequest, lines: tuple[str, ...]) -> None:
         if lines:
-            await self._store.facts.save_build_log(request.app, request.component, request.image, lines)
+            await self._store.events.save_build_log(request.app, request.component, request.image, lines)

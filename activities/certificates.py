@@ -1,4 +1,4 @@
-"""Certificates for domains: what there is, what has to be got, what stands in the way."""
+"""Activities of `CertificateWatch`: read a certificate's status, issue one, and record errors."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -8,38 +8,47 @@ from temporalio import activity
 from temporalio.client import Client
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 
-from activities.heartbeat import heartbeating
-from activities.options import QUEUE
-from iarnet.certificates.base import Issuer, Pair
+from activities.heartbeat import auto_heartbeat
+from activities.options import SHARED_TASK_QUEUE
+from iarnet.certificates.base import CertificateIssuer, IssuedCertificate
 from iarnet.errors import Conflict, GatewayError, GatewayRefused, NotFound, RateLimited
 from iarnet.gateway.base import Gateway
-from iarnet.models.activity_io import CertificateStatus, CertificateWatchState, DomainProblem, IssueInput, IssueResult
-from iarnet.models.app import Event
-from iarnet.models.domains import Certificate, Challenge, Domain
+from iarnet.models.activity_io import CertificateStatus, DomainProblem, IssueCertificateInput, IssueCertificateResult
+from iarnet.models.app import AppEvent
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain
+from iarnet.models.watch_state import CertificateWatchState
 from iarnet.runtime import fault_injection
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
 
-async def watch_certificate(client: Client, host: str, *, changed: bool = False) -> None:
-    """`certificate.{host}` runs. With `changed`, it looks at the domain at once, which may be gone by now."""
+async def ensure_certificate_watch(client: Client, host: str, *, changed: bool = False) -> None:
+    """Start the `certificate.{host}` workflow unless it is running.
+
+    With `changed`, also signal it to recheck the domain immediately, which may have been removed.
+    """
     await client.start_workflow(
         "CertificateWatch",
         CertificateWatchState(host=host),
         id=f"certificate.{host}",
-        task_queue=QUEUE,
+        task_queue=SHARED_TASK_QUEUE,
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
         id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
         start_signal="changed" if changed else None,
-        static_summary=f"keeps the certificate of {host} valid",
+        static_summary=f"renew the certificate of {host}",
     )
 
 
-class Certifying:
-    """`issuers`: by the kind of a domain's certificate."""
+class CertificateActivities:
+    """Activities that manage TLS certificates. `issuers` maps a certificate kind to its issuer."""
 
     def __init__(
-        self, store: Store, secrets: Secrets, gateway: Gateway, issuers: Mapping[str, Issuer], clock: Clock
+        self,
+        store: Store,
+        secrets: SecretStore,
+        gateway: Gateway,
+        issuers: Mapping[str, CertificateIssuer],
+        clock: Clock,
     ) -> None:
         self._store = store
         self._secrets = secrets
@@ -49,11 +58,12 @@ class Certifying:
 
     @activity.defn
     async def get_certificate_status(self, host: str) -> CertificateStatus:
+        """Return a domain's certificate kind and dates, or an empty status if it was removed."""
         try:
             domain = await self._store.domains.get(host)
         except NotFound:
             return CertificateStatus()
-        certificate = await self._store.domains.certificate(host)
+        certificate = await self._store.domains.get_certificate(host)
         return CertificateStatus(
             app=domain.app,
             kind=domain.certificate,
@@ -62,82 +72,98 @@ class Certifying:
         )
 
     @activity.defn
-    async def issue_certificate(self, issue: IssueInput) -> IssueResult:
-        """Get one, write it down, and have it used. Raises what an `Issuer` raises, `GatewayError`, `NotFound`, and
-        `Conflict` when the domain wants another one by now."""
-        async with heartbeating():
-            app = (await self._store.domains.get(issue.host)).app
+    async def issue_certificate(self, request: IssueCertificateInput) -> IssueCertificateResult:
+        """Obtain a certificate, store it, and load it into the gateway.
+
+        Errors from the issuer propagate, except that a rate limit is returned in the result.
+
+        Raises:
+            NotFound: The domain was removed.
+            Conflict: The domain's certificate kind changed during issuance.
+            GatewayError: The gateway could not serve the challenge.
+        """
+        async with auto_heartbeat():
+            app = (await self._store.domains.get(request.host)).app
             try:
-                pair = await self._issuers[issue.kind].issue(issue.host, partial(self._prove, app))
+                pair = await self._issuers[request.kind].issue(request.host, partial(self._serve_challenge, app))
             except RateLimited as error:
-                return IssueResult(problem=error.message, retry_after_s=error.retry_after_s)
+                return IssueCertificateResult(problem=error.message, retry_after_s=error.retry_after_s)
             finally:
-                await self._store.domains.delete_challenges(issue.host)
-            domain = await self._store.domains.get(issue.host)
-            if domain.certificate != issue.kind:
-                raise Conflict(f"{issue.host} was changed meanwhile.", where=issue.host)
-            await self._record(pair)
-            await self._tell(domain, "certificate.issued", f"{domain.host} has a certificate{_until(pair)}")
+                await self._store.domains.delete_challenges(request.host)
+            domain = await self._store.domains.get(request.host)
+            if domain.certificate != request.kind:
+                raise Conflict(
+                    f"Domain {request.host} changed while its certificate was being issued.", where=request.host
+                )
+            await self._save(pair)
+            await self._add_event(
+                domain, "certificate.issued", f"certificate for {domain.host} issued{_describe_issuance(pair)}"
+            )
             try:
                 await self._gateway.refresh(app)
             except GatewayRefused as error:
-                # Not the certificate's problem, and no longer true when it is mended: `Gateway.unopened` says it.
-                activity.logger.warning("a certificate waits for the gateway: %s", error.message)
+                # Not recorded on the domain, where it would go stale: the gateway reports its own bind errors.
+                activity.logger.warning(
+                    "certificate issued, but the gateway rejected its configuration: %s", error.message
+                )
             except GatewayError as error:
-                # It is there, and taken over with the next change: nothing that another certificate would mend.
-                return IssueResult(renew_at=_renew_at(pair.certificate), problem=error.message)
-            await self._forget_others(pair.certificate)
-            return IssueResult(renew_at=_renew_at(pair.certificate))
+                # The certificate is stored and loads with the next refresh. Issuing another would not help.
+                return IssueCertificateResult(renew_at=_renew_at(pair.certificate), problem=error.message)
+            await self._delete_old_keys(pair.certificate)
+            return IssueCertificateResult(renew_at=_renew_at(pair.certificate))
 
     @activity.defn
-    async def set_domain_error(self, noted: DomainProblem) -> None:
-        """Said once; a domain that is gone has none."""
+    async def set_domain_error(self, report: DomainProblem) -> None:
+        """Set or clear a domain's error, and emit an event if it is new. Ignores removed domains."""
         try:
-            domain = await self._store.domains.get(noted.host)
+            domain = await self._store.domains.get(report.host)
         except NotFound:
             return
-        if domain.problem == noted.problem:
+        if domain.problem == report.problem:
             return
-        await self._store.domains.set_problem(noted.host, noted.problem)
-        if noted.problem:
-            await self._tell(domain, "certificate.failed", f"{domain.host}: {noted.problem}")
+        await self._store.domains.set_problem(report.host, report.problem)
+        if report.problem:
+            await self._add_event(domain, "certificate.failed", f"{domain.host}: {report.problem}")
 
     @activity.defn
     async def delete_certificate_keys(self, host: str) -> None:
-        """Of a domain that is gone. Which they are is asked first: it may come back meanwhile, with a new one."""
-        known = await self._secrets.names(f"tls/{host}")
+        """Delete the private keys of a removed domain.
+
+        The keys are listed before the domain is checked, because it may be added again meanwhile with a new key.
+        """
+        key_names = await self._secrets.names(f"tls/{host}")
         try:
             await self._store.domains.get(host)
         except NotFound:
-            for name in known:
+            for name in key_names:
                 await self._secrets.delete(name)
 
-    async def _prove(self, app: str, challenge: Challenge) -> None:
+    async def _serve_challenge(self, app: str, challenge: AcmeChallenge) -> None:
         await self._store.domains.put_challenge(challenge)
         await self._gateway.refresh(app)
 
-    async def _record(self, pair: Pair) -> None:
+    async def _save(self, pair: IssuedCertificate) -> None:
         await self._secrets.put(pair.certificate.key, pair.key)
-        fault_injection.reached("key.stored")
+        fault_injection.crash_if_armed("key.stored")
         await self._store.domains.put_certificate(pair.certificate)
-        fault_injection.reached("certificate.recorded")
+        fault_injection.crash_if_armed("certificate.recorded")
 
-    async def _forget_others(self, certificate: Certificate) -> None:
-        """The key of the one before, and of those that a process has died over."""
+    async def _delete_old_keys(self, certificate: Certificate) -> None:
+        """Delete the previous certificate's key and any keys orphaned by a crash."""
         for name in await self._secrets.names(f"tls/{certificate.host}"):
             if name != certificate.key:
                 await self._secrets.delete(name)
 
-    async def _tell(self, domain: Domain, kind: str, message: str) -> None:
-        await self._store.facts.add_event(
-            Event(time=self._clock(), app=domain.app, component=domain.component, kind=kind, message=message)
+    async def _add_event(self, domain: Domain, kind: str, message: str) -> None:
+        await self._store.events.add(
+            AppEvent(time=self._clock(), app=domain.app, component=domain.component, kind=kind, message=message)
         )
 
 
 def _renew_at(certificate: Certificate) -> datetime:
-    """After two thirds of its time, as Let's Encrypt advises: a month is left to find out why it fails."""
+    """Return the time at two thirds of the lifetime. Let's Encrypt advises this: it leaves a month to fix errors."""
     return certificate.not_before + (certificate.not_after - certificate.not_before) * 2 / 3
 
 
-def _until(pair: Pair) -> str:
-    return f" of {pair.certificate.issuer} until {pair.certificate.not_after:%Y-%m-%d %H:%M} UTC"
+def _describe_issuance(pair: IssuedCertificate) -> str:
+    return f" by {pair.certificate.issuer}, valid until {pair.certificate.not_after:%Y-%m-%d %H:%M} UTC"

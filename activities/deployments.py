@@ -1,169 +1,183 @@
-"""The beginning and the end of a change, in the store."""
+"""Activities that record the start and the result of a change in the store."""
 
 from collections.abc import Awaitable, Callable
 
 from temporalio import activity
 
-from activities.node_selection import Carrier
-from activities.prepare.revisions import as_before
-from iarnet.analysis_service.base import is_current
+from activities.node_selection import NodeSelector
+from activities.prepare.revisions import revert_overrides
+from iarnet.analysis_service.base import is_analysis_current
 from iarnet.errors import GatewayError, NotFound
 from iarnet.gateway.base import Gateway
-from iarnet.gateway.noop import Direct
-from iarnet.models.activity_io import FinishInput
-from iarnet.models.app import AppOverrides, AppStatus, Event
+from iarnet.gateway.noop import NoopGateway
+from iarnet.models.activity_io import BeginInput, FinishInput
+from iarnet.models.app import AppEvent, AppOverrides, AppStatus
+from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
-from iarnet.models.workflow_io import AnalyzeRequest, BeginInput, ChangeResult, Deployment
-from iarnet.observability.tracing import trace_id
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
+from iarnet.observability.tracing import get_trace_id
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
 
-class Recording:
-    """`carrier` says which node carries a change out, `publish_host` is what a person types to reach a port that is
-    published here.
+class DeploymentRecordActivities:
+    """Activities that maintain deployment records.
 
-    `unnamed` hears of each host that was a domain of an app that is gone; `gateway` is asked what it can't open.
+    Args:
+        node_selector: Chooses the node that executes a change.
+        publish_host: Hostname at which users reach the ports published on this node.
+        on_domain_removed: Called with each domain of a deleted application.
+        gateway: Queried for the ports that it failed to bind.
     """
 
     def __init__(
         self,
         store: Store,
-        carrier: Carrier,
+        node_selector: NodeSelector,
         publish_host: str,
         clock: Clock,
-        unnamed: Callable[[str], Awaitable[None]],
+        on_domain_removed: Callable[[str], Awaitable[None]],
         gateway: Gateway | None = None,
     ) -> None:
         self._store = store
-        self._carrier = carrier
+        self._select_node = node_selector
         self._host = publish_host
         self._clock = clock
-        self._unnamed = unnamed
-        self._gateway = gateway or Direct()
+        self._on_domain_removed = on_domain_removed
+        self._gateway = gateway or NoopGateway()
 
     @activity.defn
     async def begin_change(self, begin: BeginInput) -> Deployment:
-        """Raise the app's epoch and record the deployment; the same run gets the same one again."""
-        node = await self._carrier(begin.app)
-        deployment = await self._store.facts.begin(begin.model_copy(update={"node": node, "trace": trace_id()}))
-        fault_injection.reached("deployment.begun")
-        await self._tell(deployment, "change.begun", f"{begin.cause}: deployment {deployment.id} began")
+        """Increment the application's epoch and record the deployment. Idempotent per workflow run."""
+        node = await self._select_node(begin.app)
+        deployment = await self._store.deployments.begin(
+            begin.model_copy(update={"node": node, "trace": get_trace_id()})
+        )
+        fault_injection.crash_if_armed("deployment.begun")
+        await self._add_event(deployment, "change.begun", f"{begin.cause}: deployment {deployment.id} started")
         return deployment
 
     @activity.defn
     async def get_analyzed_commit(self, request: AnalyzeRequest) -> str:
-        """The commit, or without one the newest, if it is known what is in it; else nothing."""
-        source = await self._store.facts.source(request.app, request.commit)
-        analysis = await self._store.facts.analysis(request.app, source.part) if source else None
-        return source.commit if source and analysis and is_current(analysis) else ""
+        """Return the requested commit (default: the latest) if its analysis is current, else ""."""
+        source = await self._store.revisions.get_source(request.app, request.commit)
+        analysis = await self._store.revisions.get_analysis(request.app, source.app_tree) if source else None
+        return source.commit if source and analysis and is_analysis_current(analysis) else ""
 
     @activity.defn
-    async def finish_change(self, outcome: FinishInput) -> ChangeResult:
-        """Record what runs now, how it ended, and who may forget what.
+    async def finish_change(self, finish: FinishInput) -> ChangeResult:
+        """Record the application's state, then the deployment's result, then release unused resources.
 
-        In this order: whoever reads that it has ended may ask for the next change of what runs.
+        The order matters: a client that sees the result may immediately start a change based on the application's
+        state.
         """
-        deployment = outcome.deployment
-        is_deleted = outcome.kind == "delete" and outcome.status == "succeeded"
+        deployment = finish.deployment
+        is_deleted = finish.kind == "delete" and finish.status == "succeeded"
         domains = await self._store.domains.list(deployment.app)
         running = await self._store.instances.list(app=deployment.app)
-        if stays := not is_deleted and await self._is_there(deployment.app):
-            await self._settle(outcome, running)
-        await self._store.facts.finish(deployment.id, outcome.status, outcome.progress, outcome.failure)
-        fault_injection.reached("deployment.finished")
-        if stays:
-            await self._give_back(outcome, running)
+        if app_exists := not is_deleted and await self._app_exists(deployment.app):
+            await self._update_app(finish, running)
+        await self._store.deployments.finish(deployment.id, finish.status, finish.progress, finish.failure)
+        fault_injection.crash_if_armed("deployment.finished")
+        if app_exists:
+            await self._release_unused(finish, running)
         if is_deleted:
-            fault_injection.reached("app.deleted")
+            fault_injection.crash_if_armed("app.deleted")
             for domain in domains:
-                await self._unnamed(domain.host)
-        why = f": {outcome.failure.message}" if outcome.failure else ""
-        if left := outcome.progress.rollback_leftovers:
-            why += f"; not undone: {'; '.join(left)}"
-        await self._tell(deployment, f"change.{outcome.status}", f"deployment {deployment.id} {outcome.status}{why}")
+                await self._on_domain_removed(domain.host)
+        detail = f": {finish.failure.message}" if finish.failure else ""
+        if leftovers := finish.progress.rollback_leftovers:
+            detail += f"; not rolled back: {'; '.join(leftovers)}"
+        await self._add_event(
+            deployment, f"change.{finish.status}", f"deployment {deployment.id} {finish.status}{detail}"
+        )
         return ChangeResult(
             app=deployment.app,
             deployment_id=deployment.id,
-            revision=outcome.progress.revision,
-            status=outcome.status,
-            addresses=self._addresses(running, await self._store.traffic.services(deployment.app)),
-            duration_s=outcome.duration_s,
-            notes=(*outcome.notes, *await self._closed(deployment.app)),
+            revision=finish.progress.revision,
+            status=finish.status,
+            addresses=self._addresses(running, await self._store.traffic.list_services(deployment.app)),
+            duration_s=finish.duration_s,
+            notes=(*finish.notes, *await self._bind_error_notes(deployment.app)),
         )
 
-    async def _is_there(self, name: str) -> bool:
-        """One that was made for an import goes with that when it fails."""
+    async def _app_exists(self, name: str) -> bool:
+        """Check whether the application exists. One created by an import is deleted if the import fails."""
         try:
             return bool(await self._store.apps.get(name))
         except NotFound:
             return False
 
-    async def _closed(self, app: str) -> list[str]:
-        """Who asks at these addresses may get another's answer."""
+    async def _bind_error_notes(self, app: str) -> list[str]:
+        """List the addresses that the gateway failed to bind. Another process may respond there."""
         try:
-            return [f"{service}: {why}" for service, why in (await self._gateway.closed(app)).items()]
+            return [
+                f"{service}: {error}" for service, error in (await self._gateway.service_bind_errors(app)).items()
+            ]
         except GatewayError:
-            return []  # a change that needs it has failed over that
+            return []  # a change that needs the gateway has already failed with this error
 
-    async def _give_back(self, outcome: FinishInput, running: list[Instance]) -> None:
-        """What was reserved for this change, or one before it that was cut short, and never used; and what is held by
-        what is gone. An app that ran once keeps its ports, stopped or not."""
-        deployment = outcome.deployment
-        there = {instance.name for instance in running}
-        leases = await self._store.ledger.leases(app=deployment.app)
+    async def _release_unused(self, finish: FinishInput, running: list[Instance]) -> None:
+        """Release unused reservations of this and interrupted earlier changes, and leases of removed instances.
+
+        An application that has run before keeps its host ports, even while stopped.
+        """
+        deployment = finish.deployment
+        existing = {instance.name for instance in running}
+        leases = await self._store.ledger.list_leases(app=deployment.app)
         unused = [x.id for x in leases if x.state == "reserved" and x.epoch <= deployment.epoch]
-        left = [x.id for x in leases if x.state == "active" and x.instance not in there]
-        if unused or left:
-            await self._store.ledger.release([*unused, *left])
-        if outcome.status == "succeeded":
+        orphaned = [x.id for x in leases if x.state == "active" and x.instance not in existing]
+        if unused or orphaned:
+            await self._store.ledger.release([*unused, *orphaned])
+        if finish.status == "succeeded":
             return
         app = await self._store.apps.get(deployment.app)
         if not (running or app.revision):
             await self._store.ledger.release_ports(deployment.app)
 
-    async def _settle(self, outcome: FinishInput, running: list[Instance]) -> None:
-        deployment = outcome.deployment
+    async def _update_app(self, finish: FinishInput, running: list[Instance]) -> None:
+        deployment = finish.deployment
         apps = self._store.apps
-        if outcome.status == "succeeded" and outcome.kind == "deploy":
-            revision = await self._store.facts.revision(deployment.app, outcome.progress.revision)
+        if finish.status == "succeeded" and finish.kind == "deploy":
+            revision = await self._store.revisions.get(deployment.app, finish.progress.revision)
             assert revision is not None, "a deployed revision is stored"
             await apps.set_running(deployment.app, revision.number, revision.commit, deployment.epoch)
-            fault_injection.reached("revision.running")
+            fault_injection.crash_if_armed("revision.running")
         else:
-            await apps.set_status(deployment.app, _status(outcome, running), deployment.epoch)
-        if outcome.reverted_overrides:
+            await apps.set_status(deployment.app, _app_status(finish, running), deployment.epoch)
+        if finish.reverted_overrides:
             app = await apps.get(deployment.app)
-            last = await self._store.facts.revision(app.name, app.revision)
+            last = await self._store.revisions.get(app.name, app.revision)
             before = last.settings if last else AppOverrides()
-            await apps.set_settings(app.name, as_before(app.settings, before, outcome.reverted_overrides))
+            await apps.set_overrides(app.name, revert_overrides(app.settings, before, finish.reverted_overrides))
 
     def _addresses(self, running: list[Instance], services: list[Service]) -> dict[str, str]:
-        """Of what the instances publish themselves, and of what the gateway does for them."""
+        """Return each component's URL, whether published by its instances or by the gateway."""
         direct = [(i.component, "http", port.host_port) for i in running for port in i.ports]
-        there = {i.component for i in running}
+        components = {i.component for i in running}
         served = [
             (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_port)
             for s in services
-            if s.component in there
+            if s.component in components
         ]
         return {
             component: f"{scheme}://{self._host}:{port}" for component, scheme, port in (*direct, *served) if port
         }
 
-    async def _tell(self, deployment: Deployment, kind: str, message: str) -> None:
+    async def _add_event(self, deployment: Deployment, kind: str, message: str) -> None:
         data = {"trace": deployment.trace} if deployment.trace else {}
-        event = Event(time=self._clock(), app=deployment.app, kind=kind, message=message, data=data)
-        await self._store.facts.add_event(event)
+        event = AppEvent(time=self._clock(), app=deployment.app, kind=kind, message=message, data=data)
+        await self._store.events.add(event)
 
 
-def _status(outcome: FinishInput, running: list[Instance]) -> AppStatus:
-    if outcome.status == "succeeded":
-        return "stopped" if outcome.kind == "stop" else "running"
-    if outcome.status == "failed":
+def _app_status(finish: FinishInput, running: list[Instance]) -> AppStatus:
+    if finish.status == "succeeded":
+        return "stopped" if finish.kind == "stop" else "running"
+    if finish.status == "failed":
         return "failed"
-    if outcome.deployment.previous_revision:
+    if finish.deployment.previous_revision:
         return "running" if running else "stopped"
-    # It never ran. What the change had made goes, if need be when its provider is back; what was there before stays.
-    return "failed" if running and not outcome.progress.revision else "stopped"
+    # The application never ran. Instances from this change are removed, at the latest when their provider is back.
+    # Instances from before it remain.
+    return "failed" if running and not finish.progress.revision else "stopped"

@@ -1,4 +1,4 @@
-"""Keeping a long activity alive, and cancellable, while it waits for something else."""
+"""Background heartbeats that keep a long-running activity alive and cancellable."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -7,47 +7,47 @@ from contextvars import ContextVar
 
 from temporalio import activity
 
-_FIRST_S = 0.5
-_SHORTEST_S, _LONGEST_S = 1.0, 2.0
-_A_SECOND = 8
+_INITIAL_DELAY_S = 0.5
+_MIN_INTERVAL_S, _MAX_INTERVAL_S = 1.0, 2.0
+_TARGET_HEARTBEATS_PER_S = 8
 
-_beating: set[asyncio.Task[None]] = set()
-_within = ContextVar("within", default=False)
+_heartbeat_tasks: set[asyncio.Task[None]] = set()
+_is_heartbeating = ContextVar("within", default=False)
 
 
 @asynccontextmanager
-async def heartbeating() -> AsyncIterator[None]:
-    """Heartbeats until the block ends: cancellation reaches an activity only through its heartbeats.
+async def auto_heartbeat() -> AsyncIterator[None]:
+    """Send heartbeats while the block runs. An activity learns of cancellation only through heartbeats.
 
-    The first one comes after a pause: what is done by then needs none, and none could have told it anything. A local
-    activity has none: it is part of its run's task. A block within another adds none.
+    The first heartbeat is delayed, so short activities send none. Local activities and nested blocks send none
+    either.
     """
-    if activity.info().is_local or _within.get():
+    if activity.info().is_local or _is_heartbeating.get():
         yield
         return
-    task = asyncio.create_task(_beat())
-    _beating.add(task)
-    outside = _within.set(True)
+    task = asyncio.create_task(_heartbeat_loop())
+    _heartbeat_tasks.add(task)
+    token = _is_heartbeating.set(True)
     try:
         yield
     finally:
-        _within.reset(outside)
-        _beating.remove(task)
+        _is_heartbeating.reset(token)
+        _heartbeat_tasks.remove(task)
         task.cancel()
 
 
-def pause_s(beating: int) -> float:
-    """Between two heartbeats, where so many activities run.
+def heartbeat_interval_s(active: int) -> float:
+    """Return the seconds between heartbeats when `active` activities are heartbeating.
 
-    Each is a transaction of Temporal's, and where many wait for a machine, that is time which they wait for.
+    Each heartbeat is a Temporal transaction that competes for the same machine, so the interval grows with the load.
     """
-    return min(max(_SHORTEST_S, beating / _A_SECOND), _LONGEST_S)
+    return min(max(_MIN_INTERVAL_S, active / _TARGET_HEARTBEATS_PER_S), _MAX_INTERVAL_S)
 
 
-async def _beat() -> None:
+async def _heartbeat_loop() -> None:
     while True:
-        # How many have begun together with this one is known only a moment later.
-        await asyncio.sleep(_FIRST_S)
-        await asyncio.sleep(pause_s(len(_beating)) - _SHORTEST_S)
+        # Wait briefly before counting, so that activities that started together are included.
+        await asyncio.sleep(_INITIAL_DELAY_S)
+        await asyncio.sleep(heartbeat_interval_s(len(_heartbeat_tasks)) - _MIN_INTERVAL_S)
         activity.heartbeat()
-        await asyncio.sleep(_SHORTEST_S - _FIRST_S)
+        await asyncio.sleep(_MIN_INTERVAL_S - _INITIAL_DELAY_S)

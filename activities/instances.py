@@ -1,4 +1,7 @@
-"""Effects on providers: each is idempotent by the instance's name, and written down before it happens."""
+"""Activities that execute plan operations on providers.
+
+Each is idempotent by instance name, and an instance is recorded in the store before it is created.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -6,29 +9,31 @@ from contextlib import suppress
 
 from temporalio import activity
 
-from activities.heartbeat import heartbeating
-from activities.startup.failure_logs import explain
-from activities.startup.readiness import wait_until
+from activities.heartbeat import auto_heartbeat
+from activities.startup.failure_logs import attach_failure_logs
+from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import Service
-from iarnet.monitoring.base import BY_DEPLOYING, BY_REMOVING, Handling
+from iarnet.monitoring.base import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
 
-_DRAIN_S = 10.0
-# Others wait for its successor meanwhile.
-_HOLD_S = 3.0
-_CLOSED_S = 5.0
-_LOOK_S = 0.02
+_DRAIN_TIMEOUT_S = 10.0
+# Shorter, because requests are held until the replacement is ready.
+_HELD_DRAIN_TIMEOUT_S = 3.0
+_PORT_RELEASE_TIMEOUT_S = 5.0
+_PORT_POLL_INTERVAL_S = 0.02
 
 
-class Deploying:
+class InstanceActivities:
+    """Activities that create, await and remove instances, and configure their gateway listeners."""
+
     def __init__(
-        self, store: Store, providers: Providers, images: ImageSource, gateways: Gateways, handling: Handling
+        self, store: Store, providers: Providers, images: ImageSource, gateways: Gateways, handling: ExpectEvents
     ) -> None:
         self._store = store
         self._providers = providers
@@ -37,26 +42,26 @@ class Deploying:
         self._handling = handling
 
     @activity.defn
-    async def serve_app(self, effect: OperationInput) -> None:
-        """Have the gateway listen for what the operation says, and lead to what runs already."""
-        operation = effect.operation
+    async def serve_app(self, op_input: OperationInput) -> None:
+        """Set the application's gateway listeners, and admit the running instances that the operation names."""
+        operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
         gateway = self._gateways.get(operation.provider_id)
-        async with heartbeating():
-            await self._refuse_stale(effect)
-            services = await _services(provider, effect)
-            before = await self._store.traffic.services(effect.app, provider.info.id)
-            await gateway.serve(effect.app, provider.info.id, services)
-            await _left(provider, before, services)
+        async with auto_heartbeat():
+            await self._check_epoch(op_input)
+            services = await _build_services(provider, op_input)
+            before = await self._store.traffic.list_services(op_input.app, provider.info.id)
+            await gateway.serve(op_input.app, provider.info.id, services)
+            await _wait_for_released_ports(provider, before, services)
             for name in operation.admits:
                 if instance := await provider.inspect(name):
                     await gateway.admit(instance)
 
     @activity.defn
-    async def pull_image(self, effect: OperationInput) -> None:
-        """From a registry, or from where it was built; nothing where it is there."""
-        operation = effect.operation
-        async with heartbeating():
+    async def pull_image(self, op_input: OperationInput) -> None:
+        """Ensure that the provider has the image, from a registry or from the engine that built it."""
+        operation = op_input.operation
+        async with auto_heartbeat():
             try:
                 await self._providers.get(operation.provider_id).ensure_image(operation.image, self._images)
             except IarnetError as error:
@@ -64,111 +69,120 @@ class Deploying:
                 raise
 
     @activity.defn
-    async def deploy_instance(self, effect: OperationInput) -> Instance:
-        """Create or adopt the instance, and wait until it is what the operation asks for."""
-        spec = effect.operation.spec
+    async def deploy_instance(self, op_input: OperationInput) -> Instance:
+        """Create or adopt the instance, and wait until it meets the operation's condition."""
+        spec = op_input.operation.spec
         assert spec is not None, "a deploy operation carries its spec"
-        provider = self._providers.get(effect.operation.provider_id)
-        async with heartbeating():
-            await self._store.instances.intend(spec, provider.info.id, lease=spec.name)
-            fault_injection.reached("instance.intended")
+        provider = self._providers.get(op_input.operation.provider_id)
+        async with auto_heartbeat():
+            await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
+            fault_injection.crash_if_armed("instance.intended")
             try:
                 await provider.ensure_image(spec.image, self._images)
-                async with self._handling(provider.info.id, spec.name, BY_DEPLOYING):
+                async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     instance = await provider.deploy(spec)
                     await self._store.instances.record(instance)
-                fault_injection.reached("instance.recorded")
-                return await self._settled(effect, provider, spec, instance)
+                fault_injection.crash_if_armed("instance.recorded")
+                return await self._await_and_admit(op_input, provider, spec, instance)
             except IarnetError as error:
-                await explain(error, provider, spec)
+                await attach_failure_logs(error, provider, spec)
                 raise
 
     @activity.defn
-    async def await_instance(self, effect: OperationInput) -> Instance:
+    async def await_instance(self, op_input: OperationInput) -> Instance:
         """Wait for an instance that another operation has started."""
-        spec = effect.operation.spec
+        spec = op_input.operation.spec
         assert spec is not None, "a ready operation carries its spec"
-        provider = self._providers.get(effect.operation.provider_id)
-        async with heartbeating():
+        provider = self._providers.get(op_input.operation.provider_id)
+        async with auto_heartbeat():
             try:
-                return await self._settled(effect, provider, spec)
+                return await self._await_and_admit(op_input, provider, spec)
             except IarnetError as error:
-                await explain(error, provider, spec)
+                await attach_failure_logs(error, provider, spec)
                 raise
 
     @activity.defn
-    async def remove_instance(self, effect: OperationInput) -> None:
-        """Drain, stop and remove it, then forget its row and what it had reserved."""
-        operation = effect.operation
+    async def remove_instance(self, op_input: OperationInput) -> None:
+        """Drain, stop and remove the instance, then delete its record and release its lease."""
+        operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
         gateway = self._gateways.get(operation.provider_id)
-        async with heartbeating():
-            await self._refuse_stale(effect)
+        async with auto_heartbeat():
+            await self._check_epoch(op_input)
             found = await provider.inspect(operation.instance)
-            if found and found.app != effect.app:
-                # Another app's, of the same name: this one's never came to be.
+            if found and found.app != op_input.app:
+                # The name belongs to another application's instance, so ours was never created.
                 return
-            patience_s = _HOLD_S if operation.hold else _DRAIN_S
-            await gateway.drain(operation.instance, patience_s, hold=operation.hold)
-            fault_injection.reached("instance.drained")
-            async with self._handling(provider.info.id, operation.instance, BY_REMOVING):
-                await provider.remove(operation.instance, effect.epoch)
-                fault_injection.reached("container.removed")
-                # Held, its room is kept for the way back, until the change has ended.
+            drain_timeout_s = _HELD_DRAIN_TIMEOUT_S if operation.hold else _DRAIN_TIMEOUT_S
+            await gateway.drain(operation.instance, drain_timeout_s, hold=operation.hold)
+            fault_injection.crash_if_armed("instance.drained")
+            async with self._handling(provider.info.id, operation.instance, EXPECTED_REMOVE_EVENTS):
+                await provider.remove(operation.instance, op_input.epoch)
+                fault_injection.crash_if_armed("container.removed")
+                # With `hold`, the capacity stays reserved for a rollback until the change ends.
                 lease = "" if operation.hold else operation.instance
-                await self._store.instances.forget(operation.instance, operation.provider_id, lease=lease)
+                await self._store.instances.delete(operation.instance, operation.provider_id, lease=lease)
 
     @activity.defn
-    async def release_provider(self, effect: OperationInput) -> None:
-        """Remove what is left of the app on a provider besides instances."""
-        operation = effect.operation
+    async def release_provider(self, op_input: OperationInput) -> None:
+        """Remove the application's listeners, networks and requested volumes from a provider."""
+        operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
-        async with heartbeating():
-            await self._refuse_stale(effect)
-            await self._gateways.get(operation.provider_id).serve(effect.app, operation.provider_id, ())
-            fault_injection.reached("services.closed")
-            await provider.release(effect.app, effect.epoch, operation.volumes)
+        async with auto_heartbeat():
+            await self._check_epoch(op_input)
+            await self._gateways.get(operation.provider_id).serve(op_input.app, operation.provider_id, ())
+            fault_injection.crash_if_armed("services.closed")
+            await provider.release(op_input.app, op_input.epoch, operation.volumes)
 
-    async def _refuse_stale(self, effect: OperationInput) -> None:
-        """A provider would, too, but its gateway does not, and comes first. Raises `StaleEpoch`."""
-        app = await self._store.apps.get(effect.app)
-        if app.epoch > effect.epoch:
+    async def _check_epoch(self, op_input: OperationInput) -> None:
+        """Raise `StaleEpoch` if a newer change has started.
+
+        Providers check the epoch too, but the gateway does not, and it is called first.
+        """
+        app = await self._store.apps.get(op_input.app)
+        if app.epoch > op_input.epoch:
             raise StaleEpoch(
-                f"A newer change of {app.name} (epoch {app.epoch}) has taken over from epoch {effect.epoch}",
-                where=effect.operation.id,
-                hint="follow the newer change",
+                f"A newer change of {app.name} (epoch {app.epoch}) has superseded epoch {op_input.epoch}.",
+                where=op_input.operation.id,
+                hint="Follow the newer change instead.",
             )
 
-    async def _settled(
-        self, effect: OperationInput, provider: Provider, spec: InstanceSpec, recorded: Instance | None = None
+    async def _await_and_admit(
+        self, op_input: OperationInput, provider: Provider, spec: InstanceSpec, recorded: Instance | None = None
     ) -> Instance:
-        """Users come once it is healthy; what has only been started gets them with its `ready` operation."""
-        instance = await wait_until(provider, spec, effect.operation.until, recorded)
-        fault_injection.reached("instance.ready")
+        """Wait for the operation's condition, and admit the instance to traffic once it is healthy.
+
+        An instance that only has to be started is admitted later, by its `ready` operation.
+        """
+        instance = await wait_for_instance(provider, spec, op_input.operation.until, recorded)
+        fault_injection.crash_if_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)
-        if effect.operation.until == "healthy":
+        if op_input.operation.until == "healthy":
             await self._gateways.get(provider.info.id).admit(instance)
         return instance
 
 
-async def _services(provider: Provider, effect: OperationInput) -> list[Service]:
-    app, ports, room = effect.app, effect.operation.serves, effect.operation.network_size
+async def _build_services(provider: Provider, op_input: OperationInput) -> list[Service]:
+    app, ports, network_size = op_input.app, op_input.operation.serves, op_input.operation.network_size
     if not ports:
         return []
-    slots = sorted({0, *(port.address_index for port in ports)})
-    networks = {slot: await provider.network(app, slot, room) for slot in slots}
+    indexes = sorted({0, *(port.address_index for port in ports)})
+    networks = {index: await provider.ensure_network(app, index, network_size) for index in indexes}
     return [
         Service(app=app, provider_id=provider.info.id, **dict(p), **dict(networks[p.address_index])) for p in ports
     ]
 
 
-async def _left(provider: Provider, before: Sequence[Service], after: Sequence[Service]) -> None:
-    """Return when the host ports that are no longer served can be had by whoever is next: Envoy closes them a moment
-    after it has said so. One that is not free by then is named when somebody wants it."""
+async def _wait_for_released_ports(provider: Provider, before: Sequence[Service], after: Sequence[Service]) -> None:
+    """Wait until the host ports that are no longer served are free.
+
+    Envoy closes a listener shortly after acknowledging its removal. A port that stays busy is reported by whichever
+    operation needs it next.
+    """
     freed = {(s.host_port, s.transport) for s in before} - {(s.host_port, s.transport) for s in after}
     with suppress(TimeoutError):
-        async with asyncio.timeout(_CLOSED_S):
+        async with asyncio.timeout(_PORT_RELEASE_TIMEOUT_S):
             for port, transport in freed:
-                while port and not await provider.host_port_free(port, transport):  # noqa: ASYNC110 - not ours
-                    await asyncio.sleep(_LOOK_S)
+                while port and not await provider.is_host_port_free(port, transport):  # noqa: ASYNC110 - external
+                    await asyncio.sleep(_PORT_POLL_INTERVAL_S)

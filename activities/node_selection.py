@@ -1,50 +1,52 @@
-"""Where things run."""
+"""Selection of the controlling node, which executes an application's node-bound activities."""
 
 from collections.abc import Awaitable, Callable
 
 from temporalio import activity
 
-from iarnet.planning.node_selection import carrier
+from iarnet.planning.node_selection import choose_controlling_node
 from iarnet.store.base import Clock, Store
 
-_CHANGES = 10
+_RECENT_CHANGES = 10
 
-Carrier = Callable[[str], Awaitable[str]]
-"""App -> the node that carries out what concerns it; "" is no app in particular."""
+NodeSelector = Callable[[str], Awaitable[str]]
+"""Maps an application name to its controlling node. The empty name stands for no particular application."""
 
 
-def always(node: str) -> Carrier:
-    """Of a node that shares its store with no other."""
+def single_node_selector(node: str) -> NodeSelector:
+    """Return the selector for a node that does not share its store. It always picks that node."""
 
-    async def itself(app: str) -> str:
+    async def select(app: str) -> str:
         return node
 
-    return itself
+    return select
 
 
-def among_several(node: str, store: Store, clock: Clock) -> Carrier:
-    """Of a node that shares its store."""
+def shared_store_selector(node: str, store: Store, clock: Clock) -> NodeSelector:
+    """Return the selector for a node that shares its store. It prefers the node where the application runs."""
 
-    async def whoever_can(app: str) -> str:
+    async def select(app: str) -> str:
         runs_on = {instance.provider_id for instance in await store.instances.list(app=app)} if app else set()
-        ran_on = await _ran_on(store, app) if app and not runs_on else set()
-        return carrier(node, await store.providers.states(), runs_on, ran_on, clock())
+        ran_on = await _last_providers(store, app) if app and not runs_on else set()
+        return choose_controlling_node(node, await store.providers.list_states(), runs_on, ran_on, clock())
 
-    return whoever_can
+    return select
 
 
-async def _ran_on(store: Store, app: str) -> set[str]:
-    """The providers that its last changes were about, if they came to any."""
-    changes = [each.progress for each in await store.facts.deployments(app, limit=_CHANGES) if each.progress]
+async def _last_providers(store: Store, app: str) -> set[str]:
+    """Return the providers of the application's most recent change that had any."""
+    changes = [each.progress for each in await store.deployments.list(app, limit=_RECENT_CHANGES) if each.progress]
     found = ({row.provider_id for row in change.components if row.provider_id} for change in changes)
     return next(filter(None, found), set())
 
 
-class Placing:
-    def __init__(self, carrier: Carrier) -> None:
-        self._carrier = carrier
+class NodeSelectionActivities:
+    """Activities that choose the controlling node."""
+
+    def __init__(self, node_selector: NodeSelector) -> None:
+        self._selector = node_selector
 
     @activity.defn
     async def select_node(self, app: str = "") -> str:
-        """The node that does what concerns this app: the one whose worker took this up, if it can."""
-        return await self._carrier(app)
+        """Return the application's controlling node, preferring the node that runs this activity."""
+        return await self._selector(app)

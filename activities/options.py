@@ -1,7 +1,7 @@
-"""Timeouts and retries, in one place.
+"""Task queue names, and the timeouts and retry policies of all activities.
 
-`WAIT_CANCELLATION_COMPLETED` everywhere: with the SDK's default (TRY_CANCEL) compensation was measured to begin while
-the activity was still creating, and it was told 2.5–14.5 s later.
+All activities use `WAIT_CANCELLATION_COMPLETED`. With the SDK's default (`TRY_CANCEL`), compensation was measured to
+start while the activity was still creating resources; the activity learned of the cancellation 2.5–14.5 s later.
 """
 
 from dataclasses import replace
@@ -11,12 +11,15 @@ from typing import TypedDict
 from temporalio.common import RetryPolicy
 from temporalio.workflow import ActivityCancellationType
 
-QUEUE = "iarnet"
+SHARED_TASK_QUEUE = "iarnet"
+"""Task queue for all workflows and for activities that any node can run."""
 
 _RETRY = RetryPolicy(initial_interval=timedelta(seconds=0.2), backoff_coefficient=2.0)
 
 
-class Options(TypedDict, total=False):
+class ActivityOptions(TypedDict, total=False):
+    """Keyword arguments for executing a regular activity."""
+
     start_to_close_timeout: timedelta
     schedule_to_start_timeout: timedelta
     schedule_to_close_timeout: timedelta
@@ -26,74 +29,82 @@ class Options(TypedDict, total=False):
 
 
 def _options(
-    total_s: float, attempts: int, *, heartbeat: bool = True, absent_s: float | None = 15, pause_s: float = 10
-) -> Options:
-    """`absent_s`: how long nobody may take the activity before its node counts as absent; `pause_s`: the longest
-    pause before another attempt."""
-    options: Options = {
-        "start_to_close_timeout": timedelta(seconds=total_s),
+    start_to_close_s: float,
+    attempts: int,
+    *,
+    heartbeat: bool = True,
+    schedule_to_start_s: float | None = 15,
+    max_backoff_s: float = 10,
+) -> ActivityOptions:
+    """Build activity options. `attempts=0` means unlimited; a node is unreachable after `schedule_to_start_s`."""
+    options: ActivityOptions = {
+        "start_to_close_timeout": timedelta(seconds=start_to_close_s),
         "cancellation_type": ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
         "retry_policy": RetryPolicy(
             initial_interval=_RETRY.initial_interval,
             backoff_coefficient=_RETRY.backoff_coefficient,
-            maximum_interval=timedelta(seconds=pause_s),
+            maximum_interval=timedelta(seconds=max_backoff_s),
             maximum_attempts=attempts,
         ),
     }
     if heartbeat:
         options["heartbeat_timeout"] = timedelta(seconds=5)
-    if absent_s:
-        options["schedule_to_start_timeout"] = timedelta(seconds=absent_s)
+    if schedule_to_start_s:
+        options["schedule_to_start_timeout"] = timedelta(seconds=schedule_to_start_s)
     return options
 
 
-# How long what undoes a change tries again, and waits for its node to come back.
-_UNDO = timedelta(minutes=5)
+# How long a rollback activity retries, and waits for its node to come back.
+_ROLLBACK_TIMEOUT = timedelta(minutes=5)
 
 
-def undoing(options: Options) -> Options:
-    """The same for what undoes a change: with a deadline for all attempts instead of a number of them. It must not
-    stop half-way as an engine is away for a minute."""
+def with_rollback_deadline(options: ActivityOptions) -> ActivityOptions:
+    """Return `options` adapted for a rollback: an overall deadline instead of an attempt limit.
+
+    A rollback must not stop halfway because an engine is unreachable for a minute.
+    """
     return {
         **options,
-        "schedule_to_start_timeout": _UNDO,
-        "schedule_to_close_timeout": _UNDO + options["start_to_close_timeout"],
+        "schedule_to_start_timeout": _ROLLBACK_TIMEOUT,
+        "schedule_to_close_timeout": _ROLLBACK_TIMEOUT + options["start_to_close_timeout"],
         "retry_policy": replace(options["retry_policy"], maximum_attempts=0, maximum_interval=timedelta(seconds=5)),
     }
 
 
-# How often the node may be killed under one activity; errors have a bound of their own (`activities.failures`).
-_CRASHES = 30
+# How many node crashes one activity survives. Errors have their own limit in `activities.errors`.
+_MAX_CRASHES = 30
 
-LOOK = _options(10, 8, heartbeat=False)
-SOURCE = _options(600, _CRASHES)
-ANALYZE = _options(120, _CRASHES)
-PREPARE = _options(60, _CRASHES)
-# It may have to wait for its turn, and then take an hour.
-BUILD = _options(5400, _CRASHES)
-DEPLOY = _options(1800, _CRASHES)
-REMOVE = _options(120, _CRASHES)
-# What it leaves open, for whatever reason, is tried as activities of its own.
-BATCH = _options(3600, 1)
-RECONCILE = _options(600, _CRASHES)
-MEND = _options(1800, _CRASHES)
-# An authority may take minutes to decide.
-ISSUE = _options(600, _CRASHES)
-# A watch has nothing better to do than to wait until somebody can do it.
-WATCH = _options(10, 0, heartbeat=False, absent_s=None)
-# Every restart of the node is an attempt more, and must not make the next one come later.
-FOLLOW = _options(10 * 365 * 86400, 0, absent_s=None, pause_s=0.5)
+LOOKUP_OPTIONS = _options(10, 8, heartbeat=False)
+SOURCE_OPTIONS = _options(600, _MAX_CRASHES)
+ANALYZE_OPTIONS = _options(120, _MAX_CRASHES)
+PREPARE_OPTIONS = _options(60, _MAX_CRASHES)
+# A build may queue for a slot and then take an hour.
+BUILD_OPTIONS = _options(5400, _MAX_CRASHES)
+DEPLOY_OPTIONS = _options(1800, _MAX_CRASHES)
+REMOVE_OPTIONS = _options(120, _MAX_CRASHES)
+# One attempt only: unfinished operations are retried as individual activities.
+BATCH_OPTIONS = _options(3600, 1)
+RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)
+RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
+# A certificate authority may take minutes to validate.
+ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
+# Watches retry indefinitely until a worker is available.
+WATCH_OPTIONS = _options(10, 0, heartbeat=False, schedule_to_start_s=None)
+# Every node restart counts as an attempt, so the backoff must stay short.
+FOLLOW_PROVIDER_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=0.5)
 
 
-class LocalOptions(TypedDict, total=False):
+class LocalActivityOptions(TypedDict, total=False):
+    """Keyword arguments for executing a local activity."""
+
     start_to_close_timeout: timedelta
     schedule_to_close_timeout: timedelta
     retry_policy: RetryPolicy
     cancellation_type: ActivityCancellationType
 
 
-# A change that was accepted begins, also when the store is away for some minutes.
-LOCAL: LocalOptions = {
+# An accepted change must start even if the store is unavailable for several minutes.
+LOCAL_ACTIVITY_OPTIONS: LocalActivityOptions = {
     "start_to_close_timeout": timedelta(seconds=10),
     "schedule_to_close_timeout": timedelta(minutes=10),
     "retry_policy": RetryPolicy(
@@ -101,32 +112,39 @@ LOCAL: LocalOptions = {
     ),
     "cancellation_type": ActivityCancellationType.WAIT_CANCELLATION_COMPLETED,
 }
-# With a deadline instead of a number of attempts, too: a change whose end nobody has written down would run for ever.
-END: LocalOptions = {**LOCAL, "schedule_to_close_timeout": timedelta(hours=1)}
-# What does not go quickly and well is left to an activity, which can be told to stop and is tried again.
-AT_HAND: LocalOptions = {
-    **LOCAL,
+# A longer deadline, because a change whose result is never recorded would appear to run forever.
+FINISH_CHANGE_OPTIONS: LocalActivityOptions = {
+    **LOCAL_ACTIVITY_OPTIONS,
+    "schedule_to_close_timeout": timedelta(hours=1),
+}
+# One short attempt. Slow or failing work falls back to a regular activity, which can be cancelled and retried.
+LOCAL_ATTEMPT_OPTIONS: LocalActivityOptions = {
+    **LOCAL_ACTIVITY_OPTIONS,
     "start_to_close_timeout": timedelta(seconds=5),
     "schedule_to_close_timeout": timedelta(seconds=5),
     "retry_policy": RetryPolicy(maximum_attempts=1),
 }
-# How long a worker may keep a task of a run to itself: one that was killed over it is waited for that long.
-TASK = timedelta(seconds=5)
+# A run stalls for this long if its worker is killed during a workflow task.
+WORKFLOW_TASK_TIMEOUT = timedelta(seconds=5)
 
 
-def node_queue(node: str) -> str:
-    """Where work runs that only this node can do."""
+def node_task_queue(node: str) -> str:
+    """Return the task queue for activities that only `node` can run."""
     return f"iarnet.node.{node}"
 
 
-def node_of(queue: str) -> str:
-    """Empty for the queue of all nodes."""
-    return queue.removeprefix(QUEUE).removeprefix(".node.").removesuffix(".builds").removesuffix(".watches")
+def node_name_from_queue(queue: str) -> str:
+    """Return the node that a task queue belongs to, or "" for the shared queue."""
+    return (
+        queue.removeprefix(SHARED_TASK_QUEUE).removeprefix(".node.").removesuffix(".builds").removesuffix(".watches")
+    )
 
 
-def builds_queue(node: str) -> str:
+def build_task_queue(node: str) -> str:
+    """Return the task queue for image builds on `node`."""
     return f"iarnet.node.{node}.builds"
 
 
-def watches_queue(node: str) -> str:
+def watch_task_queue(node: str) -> str:
+    """Return the task queue for the long-running provider-following activities on `node`."""
     return f"iarnet.node.{node}.watches"

@@ -1,8 +1,9 @@
-"""Putting right what differs between the store and a provider.
+"""Activity that corrects drift between the store and a provider.
 
-It takes no lock, and no change waits for it. What is removed is removed under the epoch that its app had when it was
-judged: as soon as a newer change has been here the provider refuses it, and before that the change does not count on
-it, as it keeps only what has a row (`activities.prepare.snapshot`).
+Reconciliation takes no lock, and no change waits for it. Removals are fenced with the epoch that the application had
+when the drift was detected. Once a newer change has reached the provider, the provider rejects the removal. Until
+then the change does not rely on the resource, because it keeps only recorded instances
+(`activities.prepare.snapshot`).
 """
 
 import asyncio
@@ -15,64 +16,76 @@ from temporalio import activity
 from temporalio.client import Client
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 
-from activities.heartbeat import heartbeating
-from activities.options import QUEUE
+from activities.heartbeat import auto_heartbeat
+from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
 from iarnet.gateway.base import Gateways
-from iarnet.models.app import App, Event
-from iarnet.models.plan import Cause
-from iarnet.models.reconciliation import Belonging, Finding, ProviderReport, Reconciliation, Result
+from iarnet.models.app import App, AppEvent
+from iarnet.models.plan import ChangeCause
+from iarnet.models.reconciliation import (
+    DriftFinding,
+    DriftOutcome,
+    ManagedResource,
+    ProviderDriftReport,
+    ReconcileRequest,
+)
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.drift import CHANGING, Known, reconciled
+from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.providers.base import Provider, Providers
-from iarnet.secrets.base import Secrets, made_for
+from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.store.base import Clock, Store
 
-_LOOKS = 3
-_CHANGED = "a change of its application has begun meanwhile"
-_DONE = {
+_MAX_PASSES = 3
+_APP_CHANGED_REASON = "a change to the application started meanwhile"
+_EVENT_TEMPLATES = {
     "remove": "removed {}",
     "adopt": "adopted {}",
-    "admit": "led users to {}",
-    "forget": "forgot {}",
-    "close": "closed the addresses of {}",
-    "heal": "started a change that heals because of {}",
-    "stop": "started a change that stops the application because of {}",
+    "admit": "routed traffic to {}",
+    "forget": "deleted the record of {}",
+    "close": "closed the listeners of {}",
+    "heal": "started a healing deployment for {}",
+    "stop": "started stopping the application because of {}",
 }
 
 
-async def begin_reconciliation(client: Client, provider_id: str) -> None:
-    """After a provider has come, or come back. One that runs already sees the same."""
+async def start_reconciliation(client: Client, provider_id: str) -> None:
+    """Start `Reconcile` for a provider that was attached or became reachable, unless it is running."""
     await client.start_workflow(
         "Reconcile",
-        Reconciliation(provider_id=provider_id, max_passes=_LOOKS),
+        ReconcileRequest(provider_id=provider_id, max_passes=_MAX_PASSES),
         id=f"reconcile.{provider_id}",
-        task_queue=QUEUE,
+        task_queue=SHARED_TASK_QUEUE,
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
         id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
-        static_summary=f"puts {provider_id} right",
+        static_summary=f"reconcile {provider_id}",
     )
 
 
 @dataclass(frozen=True)
-class _Look:
-    """What there is, on both sides."""
+class _PassState:
+    """The state of the provider and of the store in one reconciliation pass."""
 
     provider: Provider
-    order: Reconciliation
-    known: Known
-    belongings: dict[str, Belonging]
+    request: ReconcileRequest
+    stored: StoreSnapshot
+    resources: dict[str, ManagedResource]
 
 
-class Reconciling:
-    """`owner` marks what is ours; `start_change` says False when another runs; `is_open` is of a workflow's ID."""
+class ReconcileActivities:
+    """Activities that reconcile providers with the store.
+
+    Args:
+        owner: The installation's owner label, which identifies managed resources.
+        start_change: Starts a change; returns False if another one is running.
+        is_open: Returns whether the workflow with the given ID is running.
+    """
 
     def __init__(
         self,
         store: Store,
         providers: Providers,
         gateways: Gateways,
-        secrets: Secrets,
+        secrets: SecretStore,
         owner: str,
         clock: Clock,
         *,
@@ -87,38 +100,50 @@ class Reconciling:
         self._clock = clock
         self._start_change = start_change
         self._is_open = is_open
-        self._turns: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     @activity.defn
-    async def reconcile_provider(self, order: Reconciliation) -> ProviderReport:
-        """Once, and one after the other. Raises `NotFound`, `ProviderUnavailable`."""
-        async with heartbeating(), self._turns.setdefault(order.provider_id, asyncio.Lock()):
-            look = await self._look(order)
-            findings = reconciled(look.known, list(look.belongings.values()), remove_volumes=order.remove_volumes)
-            done: list[Finding] = []
-            for _, alike in groupby(findings, lambda finding: (finding.kind, finding.action)):
-                done += await asyncio.gather(*(self._treat(look, finding) for finding in alike))
-            return ProviderReport(provider_id=order.provider_id, findings=tuple(done))
+    async def reconcile_provider(self, request: ReconcileRequest) -> ProviderDriftReport:
+        """Run one reconciliation pass. Passes for the same provider are serialized.
 
-    async def _look(self, order: Reconciliation) -> _Look:
-        """The provider first: an instance has its row before it is made, so one without a row by now has none."""
-        provider = self._providers.get(order.provider_id)
+        Raises:
+            NotFound: The provider is not attached to this node.
+            ProviderUnavailable: The provider is unreachable.
+        """
+        async with auto_heartbeat(), self._locks.setdefault(request.provider_id, asyncio.Lock()):
+            state = await self._observe(request)
+            findings = detect_drift(
+                state.stored, list(state.resources.values()), remove_volumes=request.remove_volumes
+            )
+            done: list[DriftFinding] = []
+            for _, group in groupby(findings, lambda finding: (finding.kind, finding.action)):
+                done += await asyncio.gather(*(self._resolve(state, finding) for finding in group))
+            return ProviderDriftReport(provider_id=request.provider_id, findings=tuple(done))
+
+    async def _observe(self, request: ReconcileRequest) -> _PassState:
+        """Read the provider, then the store.
+
+        Instances are recorded before creation, so one without a record is an orphan.
+        """
+        provider = self._providers.get(request.provider_id)
         before = await self._apps()
-        belongings = await provider.owned(self._owner)
-        return _Look(provider, order, await self._known(order.provider_id, before), {b.id: b for b in belongings})
+        resources = await provider.list_managed(self._owner)
+        return _PassState(
+            provider, request, await self._read_store(request.provider_id, before), {b.id: b for b in resources}
+        )
 
-    async def _known(self, provider_id: str, before: dict[str, App]) -> Known:
+    async def _read_store(self, provider_id: str, before: dict[str, App]) -> StoreSnapshot:
         store = self._store
         rows = await store.instances.list()
-        states = await store.providers.states()
-        leases = await store.ledger.leases(provider_id=provider_id)
-        ports = await store.ledger.ports(provider_id)
-        services = await store.traffic.services(provider_id=provider_id)
-        endpoints = await store.traffic.endpoints(provider_id=provider_id)
+        states = await store.providers.list_states()
+        leases = await store.ledger.list_leases(provider_id=provider_id)
+        ports = await store.ledger.list_ports(provider_id)
+        services = await store.traffic.list_services(provider_id=provider_id)
+        endpoints = await store.traffic.list_endpoints(provider_id=provider_id)
         ended = [row.name for row in rows if row.provider_id == provider_id and row.state == "exited"]
         apps = await self._apps()
-        secrets = await self._left_secrets(apps)
-        return Known(
+        secrets = await self._apps_with_orphaned_secrets(apps)
+        return StoreSnapshot(
             provider_id=provider_id,
             before=before,
             apps=apps,
@@ -126,47 +151,47 @@ class Reconciling:
             rows=rows,
             jobs={name for name in ended if await self._is_job(name)},
             leases=leases,
-            ports={place: app for place, (app, _) in ports.items()},
+            ports={host_port: app for host_port, (app, _) in ports.items()},
             services=services,
             endpoints=endpoints,
             active=[state.info.id for state in states if state.status == "active"],
-            providers={s.info.id for s in states} | {r.id for r in await store.providers.registrations()},
+            providers={s.info.id for s in states} | {r.id for r in await store.providers.list_registrations()},
             secrets=secrets,
-            data=await self._data() if secrets else (),
+            apps_with_volumes=await self._apps_with_volumes() if secrets else (),
         )
 
     async def _apps(self) -> dict[str, App]:
         return {app.name: app for app in await self._store.apps.list()}
 
     async def _is_abandoned(self, app: App) -> bool:
-        return app.status in CHANGING and not await self._is_open(f"change.{app.name}")
+        return app.status in CHANGING_STATUSES and not await self._is_open(f"change.{app.name}")
 
     async def _is_job(self, name: str) -> bool:
-        spec = await self._store.instances.spec(name)
+        spec = await self._store.instances.get_spec(name)
         return spec is not None and spec.kind == "job"
 
-    async def _left_secrets(self, apps: dict[str, App]) -> list[str]:
-        """Apps that were there once, as their secrets still are."""
-        named = {name.split("/")[1] for name in await self._secrets.names("apps") if "/" in name}
-        return [app for app in sorted(named - apps.keys()) if await self._store.facts.deployments(app, limit=1)]
+    async def _apps_with_orphaned_secrets(self, apps: dict[str, App]) -> list[str]:
+        """Return the deleted applications whose generated secrets still exist."""
+        with_secrets = {name.split("/")[1] for name in await self._secrets.names("apps") if "/" in name}
+        return [app for app in sorted(with_secrets - apps.keys()) if await self._store.deployments.list(app, limit=1)]
 
-    async def _data(self) -> set[str] | None:
-        """The apps that have volumes. Unknown unless every provider can be asked."""
-        here = self._providers.all()
-        if {state.info.id for state in await self._store.providers.states()} - {p.info.id for p in here}:
+    async def _apps_with_volumes(self) -> set[str] | None:
+        """Return the applications that have volumes, or None unless every provider is reachable."""
+        local = self._providers.all()
+        if {state.info.id for state in await self._store.providers.list_states()} - {p.info.id for p in local}:
             return None
         try:
-            found = [await provider.owned(self._owner) for provider in here]
+            found = [await provider.list_managed(self._owner) for provider in local]
         except IarnetError:
             return None
-        return {b.app for belongings in found for b in belongings if b.kind == "volume"}
+        return {b.app for resources in found for b in resources if b.kind == "volume"}
 
-    async def _treat(self, look: _Look, finding: Finding) -> Finding:
-        """What can't be put right is no reason to leave the rest."""
-        if look.order.dry_run or finding.action in ("keep", "wait"):
+    async def _resolve(self, state: _PassState, finding: DriftFinding) -> DriftFinding:
+        """Apply a finding's action and record the outcome. A failure does not affect other findings."""
+        if state.request.dry_run or finding.action in ("keep", "wait"):
             return finding
         try:
-            outcome, problem = await self._put_right(look, finding)
+            outcome, problem = await self._apply_action(state, finding)
         except StaleEpoch as error:
             outcome, problem = "left", error.message
         except IarnetError as error:
@@ -174,101 +199,103 @@ class Reconciling:
         finding = finding.model_copy(update={"outcome": outcome, "problem": problem})
         activity.logger.info("%s %s: %s (%s)", finding.action, finding.name, outcome, problem or finding.reason)
         if outcome == "done" and finding.app:
-            await self._tell(look.order.provider_id, finding)
+            await self._add_event(state.request.provider_id, finding)
         return finding
 
-    async def _put_right(self, look: _Look, finding: Finding) -> tuple[Result, str]:
-        if finding.app and not await self._is_as_judged(look.known, finding.app):
-            return "left", _CHANGED
+    async def _apply_action(self, state: _PassState, finding: DriftFinding) -> tuple[DriftOutcome, str]:
+        if finding.app and not await self._is_app_unchanged(state.stored, finding.app):
+            return "left", _APP_CHANGED_REASON
         match finding.action:
             case "remove":
-                belonging = look.belongings[finding.id]
-                await look.provider.discard(belonging, await self._epoch(look, finding.app))
+                resource = state.resources[finding.id]
+                await state.provider.remove_managed(resource, await self._fencing_epoch(state, finding.app))
             case "adopt" | "admit":
-                return await self._take_in(look, finding)
+                return await self._adopt(state, finding)
             case "forget":
-                await self._forget(look, finding)
+                await self._delete_record(state, finding)
             case "close":
-                await self._gateways.get(look.order.provider_id).serve(finding.app, look.order.provider_id, ())
-                # Also where there is no gateway any more that would write it down.
-                await self._store.traffic.serve(finding.app, look.order.provider_id, ())
+                await self._gateways.get(state.request.provider_id).serve(finding.app, state.request.provider_id, ())
+                # Also update the store directly, in case the provider no longer has a gateway to do so.
+                await self._store.traffic.set_services(finding.app, state.request.provider_id, ())
             case _:
-                return await self._change(look, finding)
+                return await self._request_change(state, finding)
         return "done", ""
 
-    async def _is_as_judged(self, known: Known, name: str) -> bool:
-        then = known.apps.get(name)
+    async def _is_app_unchanged(self, stored: StoreSnapshot, name: str) -> bool:
+        earlier = stored.apps.get(name)
         try:
-            now = await self._store.apps.get(name)
+            current = await self._store.apps.get(name)
         except NotFound:
-            return then is None
-        return then is not None and (now.epoch, now.status) == (then.epoch, then.status)
+            return earlier is None
+        return earlier is not None and (current.epoch, current.status) == (earlier.epoch, earlier.status)
 
-    async def _epoch(self, look: _Look, name: str) -> int:
-        """The newest that an app had; one that is made again under the name of one that is gone begins after it."""
-        if name in look.known.apps:
-            return look.known.apps[name].epoch
-        labels = [b.instance.epoch for b in look.belongings.values() if b.app == name and b.instance]
-        return max([*labels, *(d.epoch for d in await self._store.facts.deployments(name, limit=1))], default=0)
+    async def _fencing_epoch(self, state: _PassState, name: str) -> int:
+        """Return the application's latest epoch. One recreated under the same name starts at a higher epoch."""
+        if name in state.stored.apps:
+            return state.stored.apps[name].epoch
+        labels = [b.instance.epoch for b in state.resources.values() if b.app == name and b.instance]
+        return max([*labels, *(d.epoch for d in await self._store.deployments.list(name, limit=1))], default=0)
 
-    async def _take_in(self, look: _Look, finding: Finding) -> tuple[Result, str]:
-        instance = await look.provider.inspect(finding.name)
-        spec = await self._store.instances.spec(finding.name)
+    async def _adopt(self, state: _PassState, finding: DriftFinding) -> tuple[DriftOutcome, str]:
+        instance = await state.provider.inspect(finding.name)
+        spec = await self._store.instances.get_spec(finding.name)
         if instance is None or spec is None:
-            return "left", "it is gone by now"
+            return "left", "instance no longer exists"
         await self._store.instances.record(instance)
         if finding.action == "admit":
-            if spec.health and not (probed := await look.provider.probe(instance.name, spec.health)).ready:
-                return "left", f"it is not ready: {probed.detail}"
-            await self._gateways.get(look.order.provider_id).admit(instance)
+            if spec.health and not (probed := await state.provider.probe(instance.name, spec.health)).ready:
+                return "left", f"instance is not ready: {probed.detail}"
+            await self._gateways.get(state.request.provider_id).admit(instance)
         return "done", ""
 
-    async def _forget(self, look: _Look, finding: Finding) -> None:
-        provider_id = look.order.provider_id
+    async def _delete_record(self, state: _PassState, finding: DriftFinding) -> None:
+        provider_id = state.request.provider_id
         match finding.kind:
             case "instance":
-                leases = [lease.id for lease in look.known.leases if lease.instance == finding.name]
-                await self._store.instances.forget(finding.name, provider_id)
+                leases = [lease.id for lease in state.stored.leases if lease.instance == finding.name]
+                await self._store.instances.delete(finding.name, provider_id)
                 await self._store.ledger.release(leases)
             case "endpoint":
                 await self._gateways.get(provider_id).drain(finding.name, 0.0)
-                await self._store.traffic.forget_endpoint(finding.name)
+                await self._store.traffic.delete_endpoint(finding.name)
             case "lease":
                 await self._store.ledger.release([finding.name])
             case "port":
                 await self._store.ledger.release_ports(finding.app)
             case "secret":
-                await self._secrets.delete(made_for(finding.app))
+                await self._secrets.delete(app_secret_prefix(finding.app))
 
-    async def _change(self, look: _Look, finding: Finding) -> tuple[Result, str]:
-        """Under the lock of all changes of the app. While there is time its watch goes first, which was told of what
-        has a row."""
+    async def _request_change(self, state: _PassState, finding: DriftFinding) -> tuple[DriftOutcome, str]:
+        """Start a change for the finding, which takes the application's lock.
+
+        While passes remain, recorded instances are left to the health watch, which has been notified of them.
+        """
         app, heals = finding.app, finding.action == "heal"
         if (
             heals
-            and finding.name in look.known.here
-            and look.order.max_passes > 1
+            and finding.name in state.stored.local_rows
+            and state.request.max_passes > 1
             and await self._is_open(f"watch.{app}")
         ):
-            return "left", "its watch has been told"
-        cause: Cause = "recover" if finding.kind == "application" else "heal" if heals else "stop"
+            return "left", "deferred to the health watch"
+        cause: ChangeCause = "recover" if finding.kind == "application" else "heal" if heals else "stop"
         if not await self._start_change(ChangeRequest(app=app, cause=cause, fetch=False)):
-            return "left", "a change of it is under way"
+            return "left", "a change is in progress"
         return "done", ""
 
-    async def _tell(self, provider_id: str, finding: Finding) -> None:
-        what = _DONE[finding.action].format(f"{finding.kind} {finding.name}")
-        await self._store.facts.add_event(
-            Event(
+    async def _add_event(self, provider_id: str, finding: DriftFinding) -> None:
+        action = _EVENT_TEMPLATES[finding.action].format(f"{finding.kind} {finding.name}")
+        await self._store.events.add(
+            AppEvent(
                 time=self._clock(),
                 app=finding.app,
                 instance=finding.name if finding.kind == "instance" else "",
                 kind=f"reconcile.{finding.action}",
-                message=f"{what} on {provider_id}: {finding.reason}",
+                message=f"{action} on {provider_id}: {finding.reason}",
             )
         )
 
 
-def is_unfinished(findings: Iterable[Finding]) -> bool:
-    """Whether somebody else is at something that is to be looked at again."""
+def has_deferred_findings(findings: Iterable[DriftFinding]) -> bool:
+    """Return whether any finding was deferred to a change or a health watch and needs another pass."""
     return any(finding.action == "wait" or finding.outcome == "left" for finding in findings)

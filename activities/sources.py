@@ -1,22 +1,26 @@
-"""Bringing code to the node."""
+"""Activities that fetch and delete application source code."""
 
 from temporalio import activity
 
-from activities.errors import may_be_last
-from activities.heartbeat import heartbeating
+from activities.errors import may_be_last_attempt
+from activities.heartbeat import auto_heartbeat
 from iarnet.builds.base import Builder
 from iarnet.errors import IarnetError
 from iarnet.models.app import App
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest, ImportResult
 from iarnet.runtime import fault_injection
-from iarnet.secrets.base import Secrets, made_for
-from iarnet.sources.base import Sources
+from iarnet.secrets.base import SecretStore, app_secret_prefix
+from iarnet.sources.base import SourceStore
 from iarnet.store.base import Clock, Store
 
 
-class Sourcing:
-    def __init__(self, store: Store, sources: Sources, secrets: Secrets, builder: Builder, clock: Clock) -> None:
+class SourceActivities:
+    """Activities that manage the Git sources on a node."""
+
+    def __init__(
+        self, store: Store, sources: SourceStore, secrets: SecretStore, builder: Builder, clock: Clock
+    ) -> None:
         self._store = store
         self._sources = sources
         self._secrets = secrets
@@ -25,46 +29,46 @@ class Sourcing:
 
     @activity.defn
     async def import_source(self, request: ImportRequest) -> ImportResult:
-        """Resolve the ref, fetch the commit unless it is here, record it. Creates the app when there is none.
+        """Resolve the ref, fetch the commit if needed, and record it. Creates the application if necessary.
 
-        The app takes what `git` says once it could be fetched: a mistyped ref is not remembered.
+        The application's Git source is updated only after a successful fetch, so a mistyped ref is not saved.
         """
-        async with heartbeating():
+        async with auto_heartbeat():
             apps = self._store.apps
             app = await (apps.create(request.app, request.git) if request.git else apps.get(request.app))
-            git = _wanted(app, request)
-            before = await self._store.facts.source(request.app)
+            git = _effective_git_source(app, request)
+            before = await self._store.revisions.get_source(request.app)
             try:
                 source = await self._sources.fetch(request.app, git, await self._sources.resolve(git))
             except IarnetError as error:
-                if request.git and git == app.git and may_be_last(error):
+                if request.git and git == app.git and may_be_last_attempt(error):
                     await self._discard(app)
                 raise
-            fault_injection.reached("source.fetched")
+            fault_injection.crash_if_armed("source.fetched")
             if git != app.git:
                 await apps.set_git(request.app, git)
-            await self._store.facts.save_source(source.model_copy(update={"fetched_at": self._clock()}))
-            changed = before is None or before.part != source.part
+            await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
+            changed = before is None or before.app_tree != source.app_tree
             return ImportResult(app=request.app, commit=source.commit, tree=source.tree, changed=changed)
 
     async def _discard(self, app: App) -> None:
-        """What was only made to be imported, unless somebody has done more with it."""
+        """Delete an application that was created only for this import, unless it has been used since."""
         if await self._store.apps.discard(app, activity.info().workflow_run_id or ""):
-            await self._sources.forget(app.name)
+            await self._sources.delete(app.name)
 
     @activity.defn
     async def delete_source(self, request: ChangeRequest) -> None:
-        """Remove the code, the images and, unless data is kept that needs them, the secrets made for an app."""
-        async with heartbeating():
-            await self._sources.forget(request.app)
-            fault_injection.reached("sources.forgotten")
-            await self._builder.forget(request.app)
-            fault_injection.reached("images.forgotten")
+        """Delete an application's source and images and, unless its data is kept, its generated secrets."""
+        async with auto_heartbeat():
+            await self._sources.delete(request.app)
+            fault_injection.crash_if_armed("sources.deleted")
+            await self._builder.remove_images(request.app)
+            fault_injection.crash_if_armed("images.deleted")
             if not request.keep_data:
-                await self._secrets.delete(made_for(request.app))
+                await self._secrets.delete(app_secret_prefix(request.app))
 
 
-def _wanted(app: App, request: ImportRequest) -> GitSource:
-    """Without a credential of its own, with that of the app."""
+def _effective_git_source(app: App, request: ImportRequest) -> GitSource:
+    """Return the Git source to fetch, with the application's credential as the default."""
     git = request.git or app.git
     return git.model_copy(update={"credential": git.credential or app.git.credential})

@@ -1,4 +1,4 @@
-"""What the watches do: follow a provider, mend an instance, start a change."""
+"""Activities of `ProviderWatch` and `HealthWatch`: follow provider events, restart instances, start changes."""
 
 from collections.abc import AsyncIterator
 from typing import Any, Protocol
@@ -9,50 +9,47 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.heartbeat import heartbeating
-from activities.options import QUEUE, TASK
-from activities.reconcile import begin_reconciliation
-from activities.startup.readiness import wait_until
+from activities.heartbeat import auto_heartbeat
+from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
+from activities.reconcile import start_reconciliation
+from activities.startup.readiness import wait_for_instance
 from iarnet.errors import InstanceFailed, NotFound
 from iarnet.gateway.base import Gateways
-from iarnet.models.activity_io import (
-    FollowInput,
-    HealthWatchState,
-    Hold,
-    ProviderEventBatch,
-    RestartInput,
-    RestartResult,
-)
-from iarnet.models.app import App, Event
+from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput, RestartResult
+from iarnet.models.app import App, AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.watch_state import HealthWatchState, WatchHold
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.monitoring.base import BY_RESTARTING, Handling
+from iarnet.monitoring.base import EXPECTED_RESTART_EVENTS, ExpectEvents
 from iarnet.providers.base import Provider, Providers
 from iarnet.runtime import fault_injection
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
 
-class Monitors(Protocol):
-    """The watchers of this node, one per provider."""
+class ProviderEventSource(Protocol):
+    """This node's provider monitors, one per provider."""
 
     def follow(self, provider_id: str, cursor: int) -> AsyncIterator[ProviderEventBatch]:
-        """Numbered batches after `cursor`, and then as they come, also of one that is attached only later."""
+        """Yield the event batches after `cursor`, then new ones. Waits for a provider that is not attached yet."""
         ...
 
     @property
-    def handling(self) -> Handling: ...
+    def expect_events(self) -> ExpectEvents:
+        """Context manager factory that suppresses the events caused by our own operation on an instance."""
 
 
-class Watching:
+class WatchActivities:
+    """Activities that the watch workflows run, and that other workflows use to signal them."""
+
     def __init__(
         self,
         store: Store,
         providers: Providers,
-        monitors: Monitors,
+        monitors: ProviderEventSource,
         gateways: Gateways,
         client: Client,
-        secrets: Secrets,
+        secrets: SecretStore,
         clock: Clock,
     ) -> None:
         self._store = store
@@ -64,139 +61,146 @@ class Watching:
         self._clock = clock
 
     @activity.defn
-    async def follow_provider(self, attach: FollowInput) -> None:
-        """Tell `provider.{id}` every batch of changes; the heartbeat carries the cursor over a crash.
+    async def follow_provider(self, request: FollowProviderInput) -> None:
+        """Signal each event batch to the `provider.{id}` workflow, indefinitely.
 
-        Raises `NotFound` for a provider that nobody has ever attached.
+        The cursor is saved in the heartbeat details, so a retry resumes after a crash.
+
+        Raises:
+            NotFound: The provider has never been attached.
         """
-        cursor = max([attach.cursor, *activity.info().heartbeat_details[:1]])
-        watch = self._client.get_workflow_handle(f"provider.{attach.provider_id}")
-        async with heartbeating():
-            await self._require_known(attach.provider_id)
-            async for batch in self._monitors.follow(attach.provider_id, cursor):
+        cursor = max([request.cursor, *activity.info().heartbeat_details[:1]])
+        watch = self._client.get_workflow_handle(f"provider.{request.provider_id}")
+        async with auto_heartbeat():
+            await self._require_known(request.provider_id)
+            async for batch in self._monitors.follow(request.provider_id, cursor):
                 await watch.signal("provider_events", batch)
                 if batch.status == "active":
-                    await begin_reconciliation(self._client, attach.provider_id)
+                    await start_reconciliation(self._client, request.provider_id)
                 activity.heartbeat(batch.cursor)
 
     async def _require_known(self, provider_id: str) -> None:
-        """One that is not there now is waited for: its engine may be away as the node starts."""
+        """Reject unknown providers. A known but detached one is awaited: its engine may be down at startup."""
         known = {p.info.id for p in self._providers.all()}
-        known |= {s.info.id for s in await self._store.providers.states()}
+        known |= {s.info.id for s in await self._store.providers.list_states()}
         if provider_id not in known:
-            raise NotFound(f"This node does not watch {provider_id}.", where=provider_id, hint="iarnet providers ls")
+            raise NotFound(
+                f"This node does not monitor provider {provider_id}.", where=provider_id, hint="iarnet providers ls"
+            )
 
     @activity.defn
-    async def restart_instance(self, mend: RestartInput) -> RestartResult:
-        """Restart in place what has ended or hangs. An instance that is well, or not wanted, is left alone."""
-        async with heartbeating():
-            spec = await self._store.instances.spec(mend.instance)
-            if spec is None or (spec.kind == "job" and mend.reason != "requested"):
+    async def restart_instance(self, target: RestartInput) -> RestartResult:
+        """Restart an exited or unhealthy instance in place. Healthy and unwanted instances are ignored."""
+        async with auto_heartbeat():
+            spec = await self._store.instances.get_spec(target.instance)
+            if spec is None or (spec.kind == "job" and target.reason != "requested"):
                 return RestartResult(outcome="ignored")
-            provider = self._providers.get(mend.provider_id)
+            provider = self._providers.get(target.provider_id)
             try:
-                instance = await provider.inspect(mend.instance)
+                instance = await provider.inspect(target.instance)
                 if instance is None:
                     return RestartResult(outcome="gone")
-                if await _is_well(mend, instance, provider, spec):
-                    # Whoever has restarted it may have died over it.
+                if await _is_healthy(target, instance, provider, spec):
+                    # An earlier attempt may have restarted it and crashed before these steps.
                     await self._store.instances.record(instance)
-                    await self._gateways.get(mend.provider_id).admit(instance)
+                    await self._gateways.get(target.provider_id).admit(instance)
                     return RestartResult(outcome="ignored")
                 await self._restart(provider, spec)
             except NotFound:
                 return RestartResult(outcome="gone")
             except InstanceFailed as error:
-                # It repeats what the instance's own check has printed.
-                why = self._secrets.redact(error.message)
-                await self._tell(mend.app, mend.component, mend.instance, "instance.restart-failed", why)
-                return RestartResult(outcome="failed", detail=why)
-            await self._tell(
-                mend.app,
-                mend.component,
-                mend.instance,
+                # The message includes the output of the instance's health check, which may contain secrets.
+                detail = self._secrets.redact(error.message)
+                await self._add_event(
+                    target.app, target.component, target.instance, "instance.restart-failed", detail
+                )
+                return RestartResult(outcome="failed", detail=detail)
+            await self._add_event(
+                target.app,
+                target.component,
+                target.instance,
                 "instance.restarted",
-                f"{mend.component} was restarted: {_why(mend, instance)}",
+                f"{target.component} was restarted: {_restart_reason(target, instance)}",
             )
             return RestartResult(outcome="restarted")
 
     async def _restart(self, provider: Provider, spec: InstanceSpec) -> None:
-        """Users are led elsewhere until it is ready again."""
+        """Restart the instance, and route no traffic to it until it is healthy again."""
         gateway = self._gateways.get(provider.info.id)
         await gateway.suspend(spec.name)
-        fault_injection.reached("instance.suspended")
-        # Told later, that it ended would lead users away again from what is ready by then.
-        async with self._monitors.handling(provider.info.id, spec.name, BY_RESTARTING):
+        fault_injection.crash_if_armed("instance.suspended")
+        # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
+        async with self._monitors.expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
             started = await provider.restart(spec.name)
-        fault_injection.reached("instance.restarted")
-        instance = await wait_until(provider, spec, "healthy", started)
+        fault_injection.crash_if_armed("instance.restarted")
+        instance = await wait_for_instance(provider, spec, "healthy", started)
         await self._store.instances.record(instance)
         await gateway.admit(instance)
 
     @activity.defn
-    async def mark_degraded(self, mend: RestartInput) -> None:
-        """Say that restarting does not help."""
-        await self._store.apps.set_status(mend.app, "degraded")
-        await self._tell(
-            mend.app,
-            mend.component,
-            mend.instance,
+    async def mark_degraded(self, target: RestartInput) -> None:
+        """Mark the application as degraded and emit a crash-loop event for the instance."""
+        await self._store.apps.set_status(target.app, "degraded")
+        await self._add_event(
+            target.app,
+            target.component,
+            target.instance,
             "instance.crash-loop",
-            f"{mend.component} keeps failing; it is still restarted, after longer and longer pauses",
+            f"{target.component} is in a crash loop; restarting with backoff",
         )
 
     @activity.defn
     async def mark_recovered(self, name: str) -> None:
-        """Say that all that kept failing is well again, unless a change says more."""
+        """Mark a degraded application as running again. Any other status is left unchanged."""
         app = await self._store.apps.get(name)
         if app.status == "degraded":
             await self._store.apps.set_status(name, "running", app.epoch)
-            await self._tell(name, "", "", "app.recovered", "all that kept failing is well again")
+            await self._add_event(name, "", "", "app.recovered", "all crash-looping instances have recovered")
 
     @activity.defn
     async def start_change(self, request: ChangeRequest) -> bool:
-        """False when another change runs, which is the moment to look again later.
+        """Start a change workflow. Return False if another change is running, so the caller retries later.
 
-        What was being stopped or deleted, by a change that is lost, is stopped, whatever was asked for.
+        If an interrupted change was stopping or deleting the application, it is stopped regardless of the request.
         """
         app = await self._store.apps.get(request.app)
-        tried = [revision.number for revision in await self._store.facts.revisions(app.name, limit=1)]
-        request = _as_was_wanted(request, app, next(iter(tried), None))
-        asker = _asker()
-        if asker and activity.info().attempt > 1 and await self._has_asked(asker, request.app):
+        last_attempted = [revision.number for revision in await self._store.revisions.list(app.name, limit=1)]
+        request = _match_last_intent(request, app, next(iter(last_attempted), None))
+        requester = _requester_id()
+        if requester and activity.info().attempt > 1 and await self._has_started_latest(requester, request.app):
             return True
         try:
             await self._client.start_workflow(
                 "StopApp" if request.cause == "stop" else "DeployApp",
                 request,
                 id=f"change.{request.app}",
-                task_queue=QUEUE,
+                task_queue=SHARED_TASK_QUEUE,
                 id_conflict_policy=WorkflowIDConflictPolicy.FAIL,
                 id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
                 static_summary=f"{request.cause} {request.app}",
-                task_timeout=TASK,
-                memo={"asker": asker},
+                task_timeout=WORKFLOW_TASK_TIMEOUT,
+                memo={"asker": requester},
             )
         except WorkflowAlreadyStartedError:
             return False
         if app.status == "deleting":
-            again = f"its deletion was cut short: it is stopped, and goes with `iarnet delete {app.name}`"
-            await self._tell(app.name, "", "", "deletion.lost", again)
+            message = f"deletion was interrupted; stopping the application (run `iarnet delete {app.name}` to finish)"
+            await self._add_event(app.name, "", "", "deletion.lost", message)
         return True
 
-    async def _has_asked(self, asker: str, app: str) -> bool:
-        """Whether the newest change is one that this asker has started, and may have died over."""
+    async def _has_started_latest(self, requester: str, app: str) -> bool:
+        """Check whether an earlier attempt of this activity started the latest change and then crashed."""
         try:
             newest = await self._client.get_workflow_handle(f"change.{app}").describe()
         except RPCError as error:
             if error.status == RPCStatusCode.NOT_FOUND:
                 return False
             raise
-        return bool(await newest.memo_value("asker", "") == asker)
+        return bool(await newest.memo_value("asker", "") == requester)
 
     @activity.defn
     async def is_change_running(self, app: str, run_id: str) -> bool:
-        """Whether the change that holds components still runs."""
+        """Return whether the given run of the application's change workflow is still running."""
         try:
             description = await self._client.get_workflow_handle(f"change.{app}", run_id=run_id).describe()
         except RPCError as error:
@@ -206,23 +210,23 @@ class Watching:
         return description.status == WorkflowExecutionStatus.RUNNING
 
     @activity.defn
-    async def ensure_watch(self, app: str, hold: Hold | None = None) -> None:
-        """`watch.{app}` runs, and has heard of the `hold`."""
-        told: dict[str, Any] = {"start_signal": "hold", "start_signal_args": [hold]} if hold else {}
+    async def ensure_watch(self, app: str, hold: WatchHold | None = None) -> None:
+        """Start the `watch.{app}` workflow unless it is running, and signal `hold` to it if given."""
+        signal_args: dict[str, Any] = {"start_signal": "hold", "start_signal_args": [hold]} if hold else {}
         await self._client.start_workflow(
             "HealthWatch",
             HealthWatchState(app=app),
             id=f"watch.{app}",
-            task_queue=QUEUE,
+            task_queue=SHARED_TASK_QUEUE,
             id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
             id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
-            static_summary=f"keeps {app} running",
-            **told,
+            static_summary=f"watch the health of {app}",
+            **signal_args,
         )
 
     @activity.defn
-    async def signal_health_watch(self, app: str, hold: Hold | None = None) -> None:
-        """The watch has heard of the `hold`, or without one that it is to end. An app that never ran has none."""
+    async def signal_health_watch(self, app: str, hold: WatchHold | None = None) -> None:
+        """Signal `hold` to the health watch, or `end` if `hold` is None. A missing watch is ignored."""
         watch = self._client.get_workflow_handle(f"watch.{app}")
         try:
             await (watch.signal("hold", hold) if hold else watch.signal("end"))
@@ -232,20 +236,24 @@ class Watching:
 
     @activity.defn
     async def get_home_node(self, provider_id: str) -> str:
-        """The node that can reach it. Raises `NotFound`."""
-        states = {s.info.id: s for s in await self._store.providers.states()}
+        """Return the node that can reach the provider. Raises `NotFound` for an unknown provider."""
+        states = {s.info.id: s for s in await self._store.providers.list_states()}
         if provider_id not in states:
-            raise NotFound(f"There is no provider {provider_id}.", where=provider_id, hint="iarnet providers ls")
+            raise NotFound(f"Provider {provider_id} not found.", where=provider_id, hint="iarnet providers ls")
         return states[provider_id].info.home
 
     @activity.defn
     async def list_provider_apps(self, provider_id: str) -> list[str]:
-        """The apps that have instances there."""
+        """Return the sorted names of the applications that have instances on the provider."""
         return sorted({i.app for i in await self._store.instances.list(provider_id=provider_id)})
 
     @activity.defn
     async def list_restart_targets(self, app: str, component: str) -> list[RestartInput]:
-        """What a person's `restart` means: every instance, or those of one component. Raises `NotFound`."""
+        """Return the running instances of the application, or of `component` if it is not empty.
+
+        Raises:
+            NotFound: No such instance is running.
+        """
         found = [
             RestartInput(
                 app=app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="requested"
@@ -255,48 +263,51 @@ class Watching:
         ]
         if not found:
             raise NotFound(
-                f"Nothing of {app}{' ' + component if component else ''} runs.",
+                f"{app}{' ' + component if component else ''} has no running instances.",
                 where=component or app,
-                hint=f"iarnet status {app} shows what there is; iarnet start {app} starts it.",
+                hint=f"Check `iarnet status {app}`, or run `iarnet start {app}`.",
             )
         return found
 
-    async def _tell(self, app: str, component: str, instance: str, kind: str, message: str) -> None:
-        await self._store.facts.add_event(
-            Event(time=self._clock(), app=app, component=component, instance=instance, kind=kind, message=message)
+    async def _add_event(self, app: str, component: str, instance: str, kind: str, message: str) -> None:
+        await self._store.events.add(
+            AppEvent(time=self._clock(), app=app, component=component, instance=instance, kind=kind, message=message)
         )
 
 
-def _as_was_wanted(request: ChangeRequest, app: App, tried: int | None) -> ChangeRequest:
-    """Healing and recovering bring back what ran: a commit or setting that nobody has deployed yet is not their
-    business. `tried`: the last revision, which counts where none ever came up."""
+def _match_last_intent(request: ChangeRequest, app: App, last_attempted: int | None) -> ChangeRequest:
+    """Adjust an automatic change to the user's last intent.
+
+    Healing and recovery restore the deployed revision, never undeployed commits or overrides. `last_attempted` is
+    used if no revision ever started.
+    """
     if app.status in ("stopping", "deleting"):
         return request.model_copy(update={"cause": "stop"})
     if request.cause in ("heal", "recover"):
-        return request.model_copy(update={"revision": app.revision or tried})
+        return request.model_copy(update={"revision": app.revision or last_attempted})
     return request
 
 
-def _asker() -> str:
-    """The same again when an activity is repeated; nobody outside of one."""
+def _requester_id() -> str:
+    """Return an ID for the current activity that is stable across retries, or "" outside an activity."""
     if not activity.in_activity():
         return ""
     info = activity.info()
     return f"{info.workflow_run_id}/{info.activity_id}"
 
 
-async def _is_well(mend: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
-    """What is told of an instance may be over by now."""
-    if instance.state != "running" or mend.reason == "requested":
+async def _is_healthy(target: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
+    """Check whether the instance is healthy now. The event that triggered the restart may be stale."""
+    if instance.state != "running" or target.reason == "requested":
         return False
-    if mend.reason == "died":
+    if target.reason == "died":
         return True
     return spec.health is None or (await provider.probe(instance.name, spec.health)).ready
 
 
-def _why(mend: RestartInput, before: Instance) -> str:
-    if mend.reason == "requested":
-        return "somebody asked for it"
-    if mend.reason == "unhealthy":
-        return "it stopped answering"
-    return f"it {before.end}"
+def _restart_reason(target: RestartInput, before: Instance) -> str:
+    if target.reason == "requested":
+        return "requested by a user"
+    if target.reason == "unhealthy":
+        return "health check failed"
+    return f"it {before.exit_description}"

@@ -1,24 +1,27 @@
-"""`DeleteApp`, under the ID `change.{app}`."""
+"""The `DeleteApp` workflow. Workflow ID: `change.{app}`."""
 
 from temporalio import workflow
 
-from iarnet.models.workflow_io import ChangeRequest, ChangeResult, Progress
-from workflows.change.saga import Change
-from workflows.runtime.interceptor import one_input
+from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult
+from workflows.change.saga import ChangeSaga
+from workflows.runtime.interceptor import single_input_init
 
 
 @workflow.defn
 class DeleteApp:
-    """End an application and forget it."""
+    """Workflow that stops an application and deletes its records, sources and images."""
 
-    @one_input
+    @single_input_init
     def __init__(self, request: ChangeRequest) -> None:
-        self._change = Change("delete", request)
+        self._change = ChangeSaga("delete", request)
 
     @workflow.run
     async def run(self, request: ChangeRequest) -> ChangeResult:
+        """Run the deletion saga."""
         return await self._change.run()
 
     @workflow.query
-    def progress(self) -> Progress:
-        return self._change.story.progress
+    def progress(self) -> DeploymentProgress:
+        """Return the current step and the phase of each component."""
+        return self._change.tracker.progress

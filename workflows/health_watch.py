@@ -1,7 +1,7 @@
-"""`HealthWatch`, under the ID `watch.{app}`, while the app is deployed.
+"""The `HealthWatch` workflow. Workflow ID: `watch.{app}`. It runs while the application is deployed.
 
-It is the only one that may restart an instance outside of a change, in place: same name, provider and spec. So
-healing needs no lock and never waits for a deployment; a change first takes the components it touches (`hold`).
+Outside a change, only this workflow restarts instances, and only in place (same name, provider and spec). Healing
+therefore needs no lock and never waits for a deployment. A change first places a `hold` on the components it touches.
 """
 
 import asyncio
@@ -13,118 +13,122 @@ from functools import partial
 from temporalio import workflow
 from temporalio.exceptions import FailureError, is_cancelled_exception
 
-from activities.errors import application_error, failure_of
-from activities.options import LOOK, MEND, QUEUE, WATCH, node_queue
-from activities.watches import Watching
+from activities.errors import to_application_error, to_failure
+from activities.options import LOOKUP_OPTIONS, RESTART_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, node_task_queue
+from activities.watches import WatchActivities
 from iarnet.errors import InstanceFailed
-from iarnet.models.activity_io import (
-    HealthWatchState,
-    Hold,
-    ProviderEventBatch,
-    RestartHistory,
-    RestartInput,
-    RestartResult,
-)
+from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.provider import ProviderEvent
+from iarnet.models.watch_state import HealthWatchState, RestartHistory, WatchHold
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
-from workflows.runtime.interceptor import one_input
-from workflows.runtime.restart_budget import Budgets
-from workflows.runtime.search_attributes import found_by
-from workflows.runtime.workflow_id import require_id
+from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.restart_budget import RestartBudgets
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
 
-_HOLD_CHECK_S = 30.0
-_BUSY_S = 10.0
-_BAD = ("died", "oom", "unhealthy", "removed")
-# Names of tasks besides those of instances, which have dashes and no dots.
-_CHANGE = "start.change"
-_PAUSE = "pause.change"
-_GUARD = "guard.holds"
+_HOLD_CHECK_INTERVAL_S = 30.0
+_CHANGE_RETRY_DELAY_S = 10.0
+_FAILURE_EVENTS = ("died", "oom", "unhealthy", "removed")
+# Task names. They contain a dot, so they cannot collide with restart tasks, which are named after instances.
+_START_CHANGE_TASK = "start.change"
+_RETRY_DELAY_TASK = "pause.change"
+_HOLD_CHECK_TASK = "guard.holds"
 
 
 @workflow.defn
 class HealthWatch:
-    @one_input
+    """Workflow that restarts an application's failed instances, and starts a change if that is not enough."""
+
+    @single_input_init
     def __init__(self, state: HealthWatchState) -> None:
         self._app = state.app
-        self._know(state)
-        self._asked: set[str] = set()
+        self._load_state(state)
+        self._requested_restarts: set[str] = set()
         self._ended = False
-        # A change began after the end: the app will run, and wants to be watched.
-        self._wanted = False
-        # In the order in which they began: the order in which they are cancelled must be the same in a replay.
+        # Set when a change starts after the `end` signal: the application will run again and needs watching.
+        self._resumed = False
+        # Insertion-ordered, because the cancellation order must be deterministic for replay.
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        # Instances whose task only waits, while their event is pending.
-        self._resting: set[str] = set()
+        # Instances in crash-loop backoff. Their event stays pending, so continue-as-new is safe.
+        self._backing_off: set[str] = set()
 
-    def _know(self, state: HealthWatchState) -> None:
-        self._holds: dict[str, Hold] = {hold.run_id: hold for hold in state.holds}
-        self._budgets = Budgets(state.restarts)
-        # The newest of each instance: while it is mended, or held, more may happen to it.
+    def _load_state(self, state: HealthWatchState) -> None:
+        self._holds: dict[str, WatchHold] = {hold.run_id: hold for hold in state.holds}
+        self._budgets = RestartBudgets(state.restarts)
+        # Latest event per instance. More may arrive while it is being restarted or held.
         self._pending: dict[str, ProviderEvent] = {e.instance.name: e for e in state.pending}
-        self._lost: set[str] = set(state.lost)
-        self._heal: ChangeRequest | None = state.heal
+        self._unreachable: set[str] = set(state.lost)
+        self._pending_change: ChangeRequest | None = state.heal
 
     @workflow.run
     async def run(self, state: HealthWatchState) -> None:
-        require_id(f"watch.{state.app}")
-        found_by(app=state.app)
+        """Watch the application until the `end` signal, continuing as new when the history grows."""
+        require_workflow_id(f"watch.{state.app}")
+        set_search_attributes(app=state.app)
         while True:
             await self._watch()
-            await self._finish_up()
-            if not self._wanted:
+            await self._cancel_tasks()
+            if not self._resumed:
                 return
-            self._ended = self._wanted = False
+            self._ended = self._resumed = False
 
     @workflow.signal
-    def provider_events(self, news: ProviderEventBatch) -> None:
-        """Instances changed on a provider, or the provider itself went or came back."""
-        self._pending |= {e.instance.name: e for e in news.events if e.kind in _BAD}
-        if news.status == "unreachable":
-            self._lost.add(news.provider_id)
-            self._heal = ChangeRequest(
-                app=self._app, cause="migrate", fetch=False, avoid_providers=tuple(sorted(self._lost))
+    def provider_events(self, batch: ProviderEventBatch) -> None:
+        """Receive instance events, or notice that a provider became unreachable or active again."""
+        self._pending |= {e.instance.name: e for e in batch.events if e.kind in _FAILURE_EVENTS}
+        if batch.status == "unreachable":
+            self._unreachable.add(batch.provider_id)
+            self._pending_change = ChangeRequest(
+                app=self._app, cause="migrate", fetch=False, avoid_providers=tuple(sorted(self._unreachable))
             )
-        if news.status == "active":
-            self._lost.discard(news.provider_id)
-            self._heal = ChangeRequest(app=self._app, cause="heal", fetch=False)
+        if batch.status == "active":
+            self._unreachable.discard(batch.provider_id)
+            self._pending_change = ChangeRequest(app=self._app, cause="heal", fetch=False)
 
     @workflow.signal
-    def hold(self, hold: Hold) -> None:
-        """A change takes components, or gives them back; what it holds is not mended meanwhile."""
+    def hold(self, hold: WatchHold) -> None:
+        """Acquire or release a change's hold on components. Held components are not restarted."""
         if not hold.release:
-            if self._ended and not self._wanted:
-                # What was known is of instances that are gone.
-                self._know(HealthWatchState(app=self._app))
-                self._wanted = True
+            if self._ended and not self._resumed:
+                # The old state refers to instances that no longer exist.
+                self._load_state(HealthWatchState(app=self._app))
+                self._resumed = True
             self._holds[hold.run_id] = hold
             return
         self._holds.pop(hold.run_id, None)
-        self._budgets.renew(workflow.time())
+        self._budgets.prune(workflow.time())
 
     @workflow.signal
     def end(self) -> None:
-        """The app is stopped or deleted."""
-        self._ended, self._wanted = True, False
+        """Signal that the application was stopped or deleted."""
+        self._ended, self._resumed = True, False
 
     @workflow.update
     async def restart(self, request: RestartRequest) -> int:
-        """Restart instances in place, replicas in turn; how many. Fails when one does not come up again."""
+        """Restart instances in place, one replica of each component at a time, and return their number.
+
+        Raises:
+            ApplicationError: Of type `InstanceFailed`, if an instance does not become healthy again.
+        """
         targets = await workflow.execute_activity_method(
-            Watching.list_restart_targets, args=[self._app, request.component], task_queue=QUEUE, **LOOK
+            WatchActivities.list_restart_targets,
+            args=[self._app, request.component],
+            task_queue=SHARED_TASK_QUEUE,
+            **LOOKUP_OPTIONS,
         )
-        # Its end is what was asked for, and no reason to restart it once more.
-        asked = {mend.instance for mend in targets} - self._asked
-        self._asked |= asked
-        rows = _replicas(targets)
+        # The exit caused by a requested restart must not trigger another restart.
+        requested = {target.instance for target in targets} - self._requested_restarts
+        self._requested_restarts |= requested
+        groups = _group_by_component(targets)
         try:
-            ended = await asyncio.gather(*(self._restart_in_turn(row) for row in rows))
+            results = await asyncio.gather(*(self._restart_replicas(replicas) for replicas in groups))
         finally:
-            self._asked -= asked
-        failed = [each for each in ended if each]
+            self._requested_restarts -= requested
+        failed = [each for each in results if each]
         if failed:
-            raise application_error(
+            raise to_application_error(
                 InstanceFailed(
-                    f"{', '.join(mend.instance for mend, _ in failed)} did not come up again: {failed[0][1]}",
+                    f"{', '.join(target.instance for target, _ in failed)} failed to restart: {failed[0][1]}",
                     component=failed[0][0].component,
                     hint=f"iarnet logs {self._app}",
                 )
@@ -133,241 +137,272 @@ class HealthWatch:
 
     @workflow.query
     def state(self) -> HealthWatchState:
-        return self._state()
+        """Return the holds, restart history and pending events."""
+        return self._snapshot_state()
 
     async def _watch(self) -> None:
         while not self._ended:
-            workflow.set_current_details(self._details())
+            workflow.set_current_details(self._render_details())
             await workflow.wait_condition(self._has_work)
-            self._begin_what_can_be()
-            if self._may_renew():
-                await self._finish_up()
+            self._start_ready_tasks()
+            if self._can_continue_as_new():
+                await self._cancel_tasks()
                 if not self._ended:
-                    workflow.continue_as_new(self._state())
+                    workflow.continue_as_new(self._snapshot_state())
 
     def _has_work(self) -> bool:
-        unguarded = bool(self._holds) and _GUARD not in self._tasks
-        return self._ended or unguarded or bool(self._free()) or self._may_change() or self._may_renew()
+        unguarded = bool(self._holds) and _HOLD_CHECK_TASK not in self._tasks
+        return (
+            self._ended
+            or unguarded
+            or bool(self._actionable_events())
+            or self._can_start_change()
+            or self._can_continue_as_new()
+        )
 
-    def _free(self) -> list[ProviderEvent]:
-        held = self._held()
-        busy = self._tasks.keys() | self._asked
+    def _actionable_events(self) -> list[ProviderEvent]:
+        held = self._held_components()
+        busy = self._tasks.keys() | self._requested_restarts
         return [e for name, e in self._pending.items() if name not in busy and e.instance.component not in held]
 
-    def _held(self) -> set[str]:
+    def _held_components(self) -> set[str]:
         return {component for hold in self._holds.values() for component in hold.components}
 
-    def _may_change(self) -> bool:
-        return self._heal is not None and not self._holds and not self._tasks.keys() & {_CHANGE, _PAUSE}
+    def _can_start_change(self) -> bool:
+        return (
+            self._pending_change is not None
+            and not self._holds
+            and not self._tasks.keys() & {_START_CHANGE_TASK, _RETRY_DELAY_TASK}
+        )
 
-    def _may_renew(self) -> bool:
-        """The history is long, and nothing is under way that a new run would not know of."""
-        busy = self._tasks.keys() - {_PAUSE, _GUARD} - self._resting
+    def _can_continue_as_new(self) -> bool:
+        """Check whether the history is long and no work is in progress that a new run would lose."""
+        busy = self._tasks.keys() - {_RETRY_DELAY_TASK, _HOLD_CHECK_TASK} - self._backing_off
         return workflow.info().is_continue_as_new_suggested() and not busy
 
-    def _begin_what_can_be(self) -> None:
+    def _start_ready_tasks(self) -> None:
         if self._ended:
             return
-        for event in self._free():
+        for event in self._actionable_events():
             del self._pending[event.instance.name]
-            self._begin(event.instance.name, partial(self._mend, event))
-        if self._may_change():
-            self._begin(_CHANGE, self._start_change)
-        if self._holds and _GUARD not in self._tasks:
-            self._begin(_GUARD, self._guard)
+            self._start_task(event.instance.name, partial(self._heal_instance, event))
+        if self._can_start_change():
+            self._start_task(_START_CHANGE_TASK, self._start_change)
+        if self._holds and _HOLD_CHECK_TASK not in self._tasks:
+            self._start_task(_HOLD_CHECK_TASK, self._expire_orphaned_holds)
 
-    def _begin(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
-        task = asyncio.create_task(self._carefully(name, work))
+    def _start_task(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+        task = asyncio.create_task(self._run_logging_errors(name, work))
         self._tasks[name] = task
-        task.add_done_callback(lambda _: self._forget(name))
+        task.add_done_callback(lambda _: self._on_task_done(name))
 
-    def _forget(self, name: str) -> None:
+    def _on_task_done(self, name: str) -> None:
         del self._tasks[name]
-        workflow.set_current_details(self._details())
+        workflow.set_current_details(self._render_details())
 
-    async def _carefully(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
-        """What goes wrong with one thing must not end the watch over all others, nor go unheard."""
+    async def _run_logging_errors(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
+        """Run a task and log its failure, so that it does not end the watch for other instances."""
         try:
             await work()
         except FailureError as error:
             if not is_cancelled_exception(error):
-                _tell(name, error)
+                _log_failure(name, error)
 
-    async def _finish_up(self) -> None:
+    async def _cancel_tasks(self) -> None:
         for task in list(self._tasks.values()):
             task.cancel()
         await workflow.wait_condition(lambda: not self._tasks and workflow.all_handlers_finished())
 
-    def _is_over(self) -> bool:
-        """Asked after an activity: one that ends well although it was cancelled leaves its caller uncancelled."""
-        return self._ended
-
-    async def _mend(self, event: ProviderEvent) -> None:
-        """Until it is well again."""
-        while newest := await self._next(event):
-            event = newest
-            mended = await self._restart(_order(self._app, event))
-            if self._is_over() or await self._is_done(event.instance.name, mended):
+    async def _heal_instance(self, event: ProviderEvent) -> None:
+        """Restart the instance until it is healthy again."""
+        while latest := await self._wait_for_restart(event):
+            event = latest
+            result = await self._restart(_restart_input(self._app, event))
+            # An activity that completes despite cancellation does not raise in its caller, so check the flag.
+            if self._ended or await self._handle_result(event.instance.name, result):
                 return
 
-    async def _next(self, event: ProviderEvent) -> ProviderEvent | None:
-        """When the next restart is due: the newest that has happened to the instance."""
-        pause = self._budgets.take(event.instance.name, workflow.time())
-        if pause is None:
-            await self._give_up(_order(self._app, event))
+    async def _wait_for_restart(self, event: ProviderEvent) -> ProviderEvent | None:
+        """Wait until the next restart is due. Return the instance's latest event, or None if the watch ended."""
+        delay_s = self._budgets.consume(event.instance.name, workflow.time())
+        if delay_s is None:
+            await self._report_crash_loop(_restart_input(self._app, event))
             if self._ended:
                 return None
-            event = await self._rest(event)
-        elif pause:
-            await asyncio.sleep(pause)
-        await workflow.wait_condition(lambda: event.instance.component not in self._held())
+            event = await self._back_off(event)
+        elif delay_s:
+            await asyncio.sleep(delay_s)
+        await workflow.wait_condition(lambda: event.instance.component not in self._held_components())
         return event
 
-    async def _rest(self, event: ProviderEvent) -> ProviderEvent:
-        """A pause, unless a change gives the instance another chance. Its event is pending: a new run knows of it."""
+    async def _back_off(self, event: ProviderEvent) -> ProviderEvent:
+        """Wait out the crash-loop backoff, or until a change resets the budget.
+
+        The event stays pending meanwhile, so it survives continue-as-new.
+        """
         name = event.instance.name
-        pause = self._budgets.pause_s(name, workflow.time())
+        delay_s = self._budgets.backoff_s(name, workflow.time())
         self._pending.setdefault(name, event)
-        self._resting.add(name)
+        self._backing_off.add(name)
         try:
             with suppress(TimeoutError):
-                await workflow.wait_condition(lambda: not self._budgets.given_up(name), timeout=pause)
+                await workflow.wait_condition(lambda: not self._budgets.is_crash_looping(name), timeout=delay_s)
         finally:
-            self._resting.discard(name)
+            self._backing_off.discard(name)
         return self._pending.pop(name, event)
 
-    async def _is_done(self, name: str, mended: RestartResult) -> bool:
-        """What kept failing is well when it has been so since its last restart."""
-        if mended.outcome == "restarted":
-            return not self._budgets.given_up(name)
-        if mended.outcome == "gone":
-            self._heal = self._heal or ChangeRequest(app=self._app, cause="heal", fetch=False)
-        if mended.outcome == "ignored":
-            await self._take_back(name)
-        return mended.outcome != "failed"
+    async def _handle_result(self, name: str, result: RestartResult) -> bool:
+        """Process a restart result and return whether to stop restarting.
 
-    async def _give_up(self, mend: RestartInput) -> None:
-        """Said once, until it is well or a change gives it another chance."""
-        name = mend.instance
-        if self._budgets.given_up(name):
+        A crash-looping instance has recovered only if it is still healthy when its next restart is due.
+        """
+        if result.outcome == "restarted":
+            return not self._budgets.is_crash_looping(name)
+        if result.outcome == "gone":
+            self._pending_change = self._pending_change or ChangeRequest(app=self._app, cause="heal", fetch=False)
+        if result.outcome == "ignored":
+            await self._handle_healthy(name)
+        return result.outcome != "failed"
+
+    async def _report_crash_loop(self, target: RestartInput) -> None:
+        """Report a crash loop, once until the instance recovers or a change resets its budget."""
+        name = target.instance
+        if self._budgets.is_crash_looping(name):
             return
-        self._budgets.give_up(name)
+        self._budgets.set_crash_looping(name)
         try:
-            await workflow.execute_activity_method(Watching.mark_degraded, mend, task_queue=QUEUE, **WATCH)
+            await workflow.execute_activity_method(
+                WatchActivities.mark_degraded, target, task_queue=SHARED_TASK_QUEUE, **WATCH_OPTIONS
+            )
         except FailureError:
-            # Said the next time, then. A release may have cleared it meanwhile.
-            if self._budgets.given_up(name):
-                self._budgets.give_up(name, given_up=False)
+            # Report it again next time. Releasing a hold may have cleared the flag meanwhile.
+            if self._budgets.is_crash_looping(name):
+                self._budgets.set_crash_looping(name, looping=False)
             raise
 
-    async def _take_back(self, name: str) -> None:
-        """Nothing is wrong with it, after all or any more. The last of those that were given up is said."""
-        if not self._budgets.given_up(name):
-            self._budgets.give_back(name)
+    async def _handle_healthy(self, name: str) -> None:
+        """Handle an instance that needed no restart. Report recovery when the last crash loop ends."""
+        if not self._budgets.is_crash_looping(name):
+            self._budgets.refund(name)
             return
-        self._budgets.forget(name)
-        if not self._budgets.given_up():
-            await workflow.execute_activity_method(Watching.mark_recovered, self._app, task_queue=QUEUE, **WATCH)
+        self._budgets.reset(name)
+        if not self._budgets.is_crash_looping():
+            await workflow.execute_activity_method(
+                WatchActivities.mark_recovered, self._app, task_queue=SHARED_TASK_QUEUE, **WATCH_OPTIONS
+            )
 
-    async def _restart_in_turn(self, mends: Sequence[RestartInput]) -> tuple[RestartInput, str] | None:
-        """The first that does not come up again, and why. The others are left alone: they may be all that serves."""
-        for mend in mends:
-            mended = await self._restart(mend)
-            if mended.outcome == "failed":
-                return mend, mended.detail
+    async def _restart_replicas(self, targets: Sequence[RestartInput]) -> tuple[RestartInput, str] | None:
+        """Restart replicas one by one and return the first failure with its reason.
+
+        The remaining replicas are left alone, because they may be the only ones still serving.
+        """
+        for target in targets:
+            result = await self._restart(target)
+            if result.outcome == "failed":
+                return target, result.detail
         return None
 
-    async def _restart(self, mend: RestartInput) -> RestartResult:
-        """A provider that can't be asked counts as a restart that did not help."""
+    async def _restart(self, target: RestartInput) -> RestartResult:
+        """Restart one instance. An unreachable provider counts as a failed restart."""
         try:
             return await workflow.execute_activity_method(
-                Watching.restart_instance,
-                mend,
-                task_queue=await self._queue(mend.provider_id),
-                summary=f"restart {mend.instance}: {mend.reason}",
-                **MEND,
+                WatchActivities.restart_instance,
+                target,
+                task_queue=await self._provider_queue(target.provider_id),
+                summary=f"restart {target.instance}: {target.reason}",
+                **RESTART_OPTIONS,
             )
         except FailureError as error:
             if is_cancelled_exception(error):
                 raise
-            return RestartResult(outcome="failed", detail=failure_of(error).message)
+            return RestartResult(outcome="failed", detail=to_failure(error).message)
 
-    async def _queue(self, provider_id: str) -> str:
+    async def _provider_queue(self, provider_id: str) -> str:
         home = await workflow.execute_local_activity_method(
-            Watching.get_home_node, provider_id, start_to_close_timeout=timedelta(seconds=10)
+            WatchActivities.get_home_node, provider_id, start_to_close_timeout=timedelta(seconds=10)
         )
-        return node_queue(home)
+        return node_task_queue(home)
 
     async def _start_change(self) -> None:
-        """What can't be mended in place is a change; one that can't be started now is asked for again afterwards."""
-        request, self._heal = self._heal, None
-        assert request is not None, "called only when there is one"
-        if await self._has_started(request) or self._is_over():
+        """Start the pending healing change, or retry later if it cannot start now."""
+        request, self._pending_change = self._pending_change, None
+        assert request is not None, "called only when a change is pending"
+        if await self._try_start_change(request) or self._ended:
             return
-        self._heal = self._heal or request
-        # A task of its own, as a new run needn't know of it: else one that never starts would grow this one.
-        self._begin(_PAUSE, partial(workflow.sleep, _BUSY_S))
+        self._pending_change = self._pending_change or request
+        # The delay is a separate task that does not block continue-as-new. Otherwise a change that never starts would
+        # grow the history without bound.
+        self._start_task(_RETRY_DELAY_TASK, partial(workflow.sleep, _CHANGE_RETRY_DELAY_S))
 
-    async def _has_started(self, request: ChangeRequest) -> bool:
+    async def _try_start_change(self, request: ChangeRequest) -> bool:
         try:
             return await workflow.execute_activity_method(
-                Watching.start_change, request, task_queue=QUEUE, summary=f"start a change: {request.cause}", **WATCH
+                WatchActivities.start_change,
+                request,
+                task_queue=SHARED_TASK_QUEUE,
+                summary=f"start change ({request.cause})",
+                **WATCH_OPTIONS,
             )
         except FailureError as error:
             if is_cancelled_exception(error):
                 raise
-            _tell(_CHANGE, error)
+            _log_failure(_START_CHANGE_TASK, error)
             return False
 
-    async def _guard(self) -> None:
-        """A change that was terminated never gives back: then the app is brought to a known state again."""
-        while self._holds and not self._is_over():
+    async def _expire_orphaned_holds(self) -> None:
+        """Drop the holds of terminated changes, which never release them, and request a recovery."""
+        while self._holds and not self._ended:
             with suppress(TimeoutError):
-                await workflow.wait_condition(lambda: not self._holds, timeout=_HOLD_CHECK_S)
+                await workflow.wait_condition(lambda: not self._holds, timeout=_HOLD_CHECK_INTERVAL_S)
             for hold in list(self._holds.values()):
-                if not await self._still_runs(hold) and hold.run_id in self._holds:
+                if not await self._is_change_running(hold) and hold.run_id in self._holds:
                     del self._holds[hold.run_id]
-                    self._heal = self._heal or ChangeRequest(app=self._app, cause="recover", fetch=False)
+                    self._pending_change = self._pending_change or ChangeRequest(
+                        app=self._app, cause="recover", fetch=False
+                    )
 
-    async def _still_runs(self, hold: Hold) -> bool:
+    async def _is_change_running(self, hold: WatchHold) -> bool:
         return await workflow.execute_activity_method(
-            Watching.is_change_running, args=[self._app, hold.run_id], task_queue=QUEUE, **WATCH
+            WatchActivities.is_change_running,
+            args=[self._app, hold.run_id],
+            task_queue=SHARED_TASK_QUEUE,
+            **WATCH_OPTIONS,
         )
 
-    def _state(self) -> HealthWatchState:
+    def _snapshot_state(self) -> HealthWatchState:
         return HealthWatchState(
             app=self._app,
             holds=tuple(self._holds.values()),
             restarts=tuple(self._budgets),
             pending=tuple(self._pending.values()),
-            lost=tuple(sorted(self._lost)),
-            heal=self._heal,
+            lost=tuple(sorted(self._unreachable)),
+            heal=self._pending_change,
         )
 
-    def _details(self) -> str:
-        """Markdown for the web UI."""
-        held = sorted(self._held())
-        lines = [f"**{self._app}** is watched" + (f"; a change holds {', '.join(held)}" if held else ""), ""]
-        if self._lost:
-            lines += [f"lost: {', '.join(sorted(self._lost))}", ""]
+    def _render_details(self) -> str:
+        """Render the workflow's current details as Markdown for the Temporal web UI."""
+        held = sorted(self._held_components())
+        lines = [f"Watching **{self._app}**" + (f"; held by a change: {', '.join(held)}" if held else ""), ""]
+        if self._unreachable:
+            lines += [f"unreachable providers: {', '.join(sorted(self._unreachable))}", ""]
         if restarts := sorted(self._budgets, key=lambda r: r.instance):
-            lines += ["| instance | restarts | |", "|---|---|---|"]
-            lines += [f"| {r.instance} | {len(r.times)} | {self._mood(r)} |" for r in restarts]
+            lines += ["| instance | restarts | state |", "|---|---|---|"]
+            lines += [f"| {r.instance} | {len(r.times)} | {self._restart_status(r)} |" for r in restarts]
         return "\n".join(lines)
 
-    def _mood(self, restarts: RestartHistory) -> str:
+    def _restart_status(self, restarts: RestartHistory) -> str:
         if restarts.crash_looping:
-            return "❌ keeps failing"
-        return "⏳ being restarted" if restarts.instance in self._tasks else "✅ restarted"
+            return "❌ crash loop"
+        return "⏳ restarting" if restarts.instance in self._tasks else "✅ restarted"
 
 
-def _replicas(mends: Sequence[RestartInput]) -> list[list[RestartInput]]:
-    """Those of each component."""
-    components = dict.fromkeys(mend.component for mend in mends)
-    return [[mend for mend in mends if mend.component == name] for name in components]
+def _group_by_component(targets: Sequence[RestartInput]) -> list[list[RestartInput]]:
+    """Group restart targets by component."""
+    components = dict.fromkeys(target.component for target in targets)
+    return [[target for target in targets if target.component == name] for name in components]
 
 
-def _order(app: str, event: ProviderEvent) -> RestartInput:
+def _restart_input(app: str, event: ProviderEvent) -> RestartInput:
     return RestartInput(
         app=app,
         component=event.instance.component,
@@ -377,5 +412,5 @@ def _order(app: str, event: ProviderEvent) -> RestartInput:
     )
 
 
-def _tell(name: str, error: FailureError) -> None:
-    workflow.logger.warning("%s: %s", name, failure_of(error).message)
+def _log_failure(name: str, error: FailureError) -> None:
+    workflow.logger.warning("%s: %s", name, to_failure(error).message)

@@ -1,25 +1,32 @@
-"""`ImportApp`, under the ID `import.{app}.{ref}`."""
+"""The `ImportApp` workflow. Workflow ID: `import.{app}.{ref}`."""
 
 from temporalio import workflow
 
-from activities.node_selection import Placing
-from activities.options import LOCAL, SOURCE, node_queue
-from activities.sources import Sourcing
+from activities.node_selection import NodeSelectionActivities
+from activities.options import LOCAL_ACTIVITY_OPTIONS, SOURCE_OPTIONS, node_task_queue
+from activities.sources import SourceActivities
 from iarnet.models.workflow_io import ImportRequest, ImportResult
-from workflows.runtime.activity_calls import on_node
-from workflows.runtime.search_attributes import found_by
-from workflows.runtime.workflow_id import require_id
+from workflows.runtime.activity_calls import execute_on_node
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
 
 
 @workflow.defn
 class ImportApp:
-    """Resolve the ref to a commit, fetch it, record it."""
+    """Workflow that resolves a Git ref to a commit, fetches the commit and records it."""
 
     @workflow.run
     async def run(self, request: ImportRequest) -> ImportResult:
-        require_id(f"import.{request.app}.*")
-        node = await workflow.execute_local_activity_method(Placing.select_node, request.app, **LOCAL)
-        found_by(app=request.app, node=node)
-        return await on_node(
-            node_queue(node), Sourcing.import_source, request, summary="fetch the code", options=SOURCE
+        """Import the source on the application's controlling node."""
+        require_workflow_id(f"import.{request.app}.*")
+        node = await workflow.execute_local_activity_method(
+            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+        )
+        set_search_attributes(app=request.app, node=node)
+        return await execute_on_node(
+            node_task_queue(node),
+            SourceActivities.import_source,
+            request,
+            summary="fetch source",
+            options=SOURCE_OPTIONS,
         )

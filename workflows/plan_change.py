@@ -1,64 +1,76 @@
-"""`PlanChange`, under the ID `plan.{app}.{n}`: what a change would do, without doing it."""
+"""The `PlanChange` workflow. Workflow ID: `plan.{app}.{n}`."""
 
 from temporalio import workflow
 
-from activities.analysis import Analyzing
-from activities.node_selection import Placing
-from activities.options import ANALYZE, LOCAL, PREPARE, SOURCE, node_queue
-from activities.planning import Planning
-from activities.sources import Sourcing
+from activities.analysis import AnalysisActivities
+from activities.node_selection import NodeSelectionActivities
+from activities.options import (
+    ANALYZE_OPTIONS,
+    LOCAL_ACTIVITY_OPTIONS,
+    PREPARE_OPTIONS,
+    SOURCE_OPTIONS,
+    node_task_queue,
+)
+from activities.planning import PlanningActivities
+from activities.sources import SourceActivities
 from iarnet.models.activity_io import PrepareInput
+from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
-from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, Deployment, ImportRequest
-from workflows.runtime.activity_calls import on_node
-from workflows.runtime.search_attributes import found_by
-from workflows.runtime.workflow_id import require_id
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest
+from workflows.runtime.activity_calls import execute_on_node
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
 
 
 @workflow.defn
 class PlanChange:
-    """Fetches and analyses like a deployment, then plans; nothing is reserved, claimed or changed."""
+    """Workflow for a dry run: fetches, analyzes and plans like a deployment, but reserves and changes nothing."""
 
     @workflow.run
     async def run(self, request: ChangeRequest) -> Plan:
-        require_id(f"plan.{request.app}.*")
-        node = await workflow.execute_local_activity_method(Placing.select_node, request.app, **LOCAL)
-        found_by(app=request.app, cause=request.cause, node=node)
-        commit = await self._bring_code(request, node) if request.revision is None else ""
-        plan = await on_node(
-            node_queue(node),
-            Planning.prepare_change,
-            PrepareInput(deployment=_nothing(request, node), request=request, commit=commit, dry_run=True),
-            summary="plan and place",
-            options=PREPARE,
+        """Return the plan that a deployment of `request` would execute."""
+        require_workflow_id(f"plan.{request.app}.*")
+        node = await workflow.execute_local_activity_method(
+            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
         )
-        assert plan is not None, "its own node has taken it up"
+        set_search_attributes(app=request.app, cause=request.cause, node=node)
+        commit = await self._import_and_analyze(request, node) if request.revision is None else ""
+        plan = await execute_on_node(
+            node_task_queue(node),
+            PlanningActivities.prepare_change,
+            PrepareInput(
+                deployment=_placeholder_deployment(request, node), request=request, commit=commit, dry_run=True
+            ),
+            summary="plan and place",
+            options=PREPARE_OPTIONS,
+        )
+        assert plan is not None, "the activity ran on the controlling node"
         return plan
 
-    async def _bring_code(self, request: ChangeRequest, node: str) -> str:
-        """The commit that was analysed."""
+    async def _import_and_analyze(self, request: ChangeRequest, node: str) -> str:
+        """Fetch the source if requested, analyze it, and return the commit."""
         commit = ""
         if request.fetch or request.git:
-            imported = await on_node(
-                node_queue(node),
-                Sourcing.import_source,
+            imported = await execute_on_node(
+                node_task_queue(node),
+                SourceActivities.import_source,
                 ImportRequest(app=request.app, git=request.git),
-                summary="fetch the code",
-                options=SOURCE,
+                summary="fetch source",
+                options=SOURCE_OPTIONS,
             )
             commit = imported.commit
-        analysed = await on_node(
-            node_queue(node),
-            Analyzing.analyze_source,
+        analyzed = await execute_on_node(
+            node_task_queue(node),
+            AnalysisActivities.analyze_source,
             AnalyzeRequest(app=request.app, commit=commit),
-            summary="find components and edges",
-            options=ANALYZE,
+            summary="analyze source",
+            options=ANALYZE_OPTIONS,
         )
-        return analysed.commit
+        return analyzed.commit
 
 
-def _nothing(request: ChangeRequest, node: str) -> Deployment:
-    """A plan is made for a deployment; this one is never begun."""
+def _placeholder_deployment(request: ChangeRequest, node: str) -> Deployment:
+    """Build the deployment that planning requires as input. It is never recorded or started."""
     info = workflow.info()
     return Deployment(
         id=info.workflow_id,

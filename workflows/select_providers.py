@@ -1,26 +1,36 @@
-"""`SelectProviders`, under the ID `select.{app}.{n}`: where would it run, and why not elsewhere?"""
+"""The `SelectProviders` workflow. Workflow ID: `select.{app}.{n}`."""
 
 from temporalio import workflow
 
-from activities.node_selection import Placing
-from activities.options import LOCAL, PREPARE, node_queue
-from activities.planning import Planning
+from activities.node_selection import NodeSelectionActivities
+from activities.options import LOCAL_ACTIVITY_OPTIONS, PREPARE_OPTIONS, node_task_queue
+from activities.planning import PlanningActivities
 from iarnet.models.placement import Placement
-from iarnet.models.workflow_io import SelectRequest
-from workflows.runtime.activity_calls import on_node
-from workflows.runtime.search_attributes import found_by
-from workflows.runtime.workflow_id import require_id
+from iarnet.models.workflow_io import SelectProvidersRequest
+from workflows.runtime.activity_calls import execute_on_node
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
 
 
 @workflow.defn
 class SelectProviders:
-    """Placement for hand use and what-if; with `reserve` the room is held for 60 s."""
+    """Workflow that reports where components would be placed and why other providers were rejected.
+
+    It is meant for manual and what-if use. With `reserve`, the capacity is reserved for 60 s.
+    """
 
     @workflow.run
-    async def run(self, request: SelectRequest) -> Placement:
-        require_id(f"select.{request.app}.*")
-        node = await workflow.execute_local_activity_method(Placing.select_node, request.app, **LOCAL)
-        found_by(app=request.app, node=node)
-        return await on_node(
-            node_queue(node), Planning.select_providers, request, summary="filter, score, choose", options=PREPARE
+    async def run(self, request: SelectProvidersRequest) -> Placement:
+        """Compute the placement on the application's controlling node."""
+        require_workflow_id(f"select.{request.app}.*")
+        node = await workflow.execute_local_activity_method(
+            NodeSelectionActivities.select_node, request.app, **LOCAL_ACTIVITY_OPTIONS
+        )
+        set_search_attributes(app=request.app, node=node)
+        return await execute_on_node(
+            node_task_queue(node),
+            PlanningActivities.select_providers,
+            request,
+            summary="filter and score providers",
+            options=PREPARE_OPTIONS,
         )

@@ -1,24 +1,27 @@
-"""`StopApp`, under the ID `change.{app}`."""
+"""The `StopApp` workflow. Workflow ID: `change.{app}`."""
 
 from temporalio import workflow
 
-from iarnet.models.workflow_io import ChangeRequest, ChangeResult, Progress
-from workflows.change.saga import Change
-from workflows.runtime.interceptor import one_input
+from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult
+from workflows.change.saga import ChangeSaga
+from workflows.runtime.interceptor import single_input_init
 
 
 @workflow.defn
 class StopApp:
-    """End every instance of an application, dependents first; its data stays."""
+    """Workflow that removes all instances of an application, dependents first, and keeps its volumes."""
 
-    @one_input
+    @single_input_init
     def __init__(self, request: ChangeRequest) -> None:
-        self._change = Change("stop", request)
+        self._change = ChangeSaga("stop", request)
 
     @workflow.run
     async def run(self, request: ChangeRequest) -> ChangeResult:
+        """Run the stop saga."""
         return await self._change.run()
 
     @workflow.query
-    def progress(self) -> Progress:
-        return self._change.story.progress
+    def progress(self) -> DeploymentProgress:
+        """Return the current step and the phase of each component."""
+        return self._change.tracker.progress

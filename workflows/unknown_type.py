@@ -1,6 +1,6 @@
-"""What was asked for under a type that there is not.
+"""The dynamic workflow that rejects unknown workflow types.
 
-Without this, such a run would wait for a worker that knows it, and keep its ID from everybody else.
+Without it, such a run would wait forever for a worker that knows the type, and block its workflow ID meanwhile.
 """
 
 from collections.abc import Sequence
@@ -8,22 +8,23 @@ from collections.abc import Sequence
 from temporalio import workflow
 from temporalio.common import RawValue
 
-from activities.errors import application_error
+from activities.errors import to_application_error
 from iarnet.errors import InvalidInput
 
-TYPES = (
-    *("ImportApp", "AnalyzeApp", "PlanChange", "SelectProviders", "DeployApp", "StopApp", "DeleteApp"),
-    *("HealthWatch", "ProviderWatch", "CertificateWatch", "Reconcile"),
-)
+# Only the names are needed, so avoid reloading every workflow in the sandbox.
+with workflow.unsafe.imports_passed_through():
+    from workflows.registry import WORKFLOWS
 
 
 @workflow.defn(dynamic=True)
-class Unknown:
-    """Fails at once."""
+class UnknownWorkflow:
+    """Catch-all workflow that fails immediately."""
 
     @workflow.run
     async def run(self, inputs: Sequence[RawValue]) -> None:
-        asked = workflow.info().workflow_type
-        raise application_error(
-            InvalidInput(f"There is no workflow {asked}.", where="type", hint=f"There are {', '.join(TYPES)}.")
+        """Raise `InvalidInput`, listing the valid workflow types."""
+        requested = workflow.info().workflow_type
+        names = ", ".join(each.__name__ for each in WORKFLOWS)
+        raise to_application_error(
+            InvalidInput(f"Unknown workflow type {requested}.", where="type", hint=f"Valid types: {names}.")
         )

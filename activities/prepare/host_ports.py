@@ -1,56 +1,64 @@
-"""Host ports: an app keeps the one it has, and nobody gets one that is taken. Each is there for TCP and for UDP."""
+"""Host port allocation. Applications keep their ports across deployments; TCP and UDP are allocated separately."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component
-from iarnet.models.lease import Place
-from iarnet.planning.desired import published
+from iarnet.models.lease import HostPort
+from iarnet.planning.desired import published_ports
 from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
-from iarnet.store.base import Ledger
+from iarnet.store.base import ResourceLedger
 
 
-class HostPorts:
-    """`pool` is where ports are taken from when nobody asks for a certain one."""
+class HostPortAllocator:
+    """Allocates host ports for published ports. `pool` is the range used when no specific port is requested."""
 
-    def __init__(self, ledger: Ledger, pool: range) -> None:
+    def __init__(self, ledger: ResourceLedger, pool: range) -> None:
         self._ledger = ledger
         self._pool = pool
 
-    async def choose(
+    async def allocate(
         self,
         app: str,
         components: Sequence[Component],
         provider: Provider,
-        ours: set[Place],
+        bound_by_app: set[HostPort],
         dry_run: bool,
-        staying: Collection[str] = (),
+        untouched: Collection[str] = (),
     ) -> tuple[dict[str, int], list[str]]:
-        """Ledger key -> host port for everything published on this provider, and notes about second choices.
+        """Claim a host port for each published port of `components` on the provider.
 
-        `ours`: what the app listens on there already; `staying`: components of it that the change leaves alone.
-        Raises `PortTaken` for a port that was demanded and is held by something else.
+        Args:
+            bound_by_app: Host ports on which the application already listens.
+            dry_run: Choose ports without claiming them.
+            untouched: The application's components that the change does not affect.
+
+        Returns:
+            The host port for each ledger key, and a note for each preferred port that was not used.
+
+        Raises:
+            PortTaken: A required port is in use, or the pool is exhausted.
         """
-        claims = await self._ledger.ports(provider.info.id)
-        given_up = _given_up(app, components, claims, staying)
+        claims = await self._ledger.list_ports(provider.info.id)
+        released_keys = _released_keys(app, components, claims, untouched)
         chosen: dict[str, int] = {}
         notes: list[str] = []
         for component in components:
-            for key, transport, publish, wanted in published(component):
-                port = await self._one(
-                    app, key, transport, publish, wanted, provider, ours, claims, dry_run, given_up
+            for key, transport, publish, wanted in published_ports(component):
+                port = await self._allocate_one(
+                    app, key, transport, publish, wanted, provider, bound_by_app, claims, dry_run, released_keys
                 )
-                fault_injection.reached("port.claimed")
+                fault_injection.crash_if_armed("port.claimed")
                 claims[port, transport] = (app, key)
                 chosen[key] = port
                 if publish == "prefer" and wanted and port != wanted:
-                    place = (wanted, transport)
-                    free = place not in claims and await provider.host_port_free(*place)
-                    notes.append(_second_choice(component.name, wanted, port, free=free))
+                    host_port = (wanted, transport)
+                    free = host_port not in claims and await provider.is_host_port_free(*host_port)
+                    notes.append(_fallback_note(component.name, wanted, port, free=free))
         return chosen, notes
 
-    async def _one(
+    async def _allocate_one(
         self,
         app: str,
         key: str,
@@ -58,72 +66,78 @@ class HostPorts:
         publish: str,
         wanted: int | None,
         provider: Provider,
-        ours: set[Place],
-        claims: dict[Place, tuple[str, str]],
+        bound_by_app: set[HostPort],
+        claims: dict[HostPort, tuple[str, str]],
         dry_run: bool,
-        given_up: Collection[str],
+        released_keys: Collection[str],
     ) -> int:
-        async def usable(port: int) -> bool:
-            place = (port, transport)
-            holder = claims.get(place)
-            passes = port == wanted and holder is not None and holder[0] == app and holder[1] in given_up
-            mine = holder == (app, key) or passes
-            if mine and place in ours:
+        async def is_usable(port: int) -> bool:
+            host_port = (port, transport)
+            holder = claims.get(host_port)
+            transferable = port == wanted and holder is not None and holder[0] == app and holder[1] in released_keys
+            owned = holder == (app, key) or transferable
+            if owned and host_port in bound_by_app:
                 return True
-            return (mine or holder is None) and await provider.host_port_free(port, transport)
+            return (owned or holder is None) and await provider.is_host_port_free(port, transport)
 
-        async def taken(port: int) -> bool:
-            """Another app may have been a moment faster since `claims` were read."""
-            if not await usable(port):
+        async def try_claim(port: int) -> bool:
+            """Claim the port. This can fail if another application claimed it after `claims` was read."""
+            if not await is_usable(port):
                 return False
-            return dry_run or await self._ledger.claim_port(provider.info.id, app, key, (port, transport), given_up)
+            return dry_run or await self._ledger.claim_port(
+                provider.info.id, app, key, (port, transport), released_keys
+            )
 
         if publish == "exact" and wanted:
-            if await taken(wanted):
+            if await try_claim(wanted):
                 return wanted
-            raise _taken(app, key, wanted, (await self._ledger.ports(provider.info.id)).get((wanted, transport)))
-        kept = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
-        for port in _candidates(wanted, kept, self._pool):
-            if await taken(port):
+            raise _port_taken_error(
+                app, key, wanted, (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
+            )
+        current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
+        for port in _candidates(wanted, current, self._pool):
+            if await try_claim(port):
                 return port
         raise PortTaken(
-            f"No port of {self._pool.start}-{self._pool.stop - 1} is free on {provider.info.id}.",
+            f"No free port in the range {self._pool.start}-{self._pool.stop - 1} on {provider.info.id}.",
             where=key,
-            hint="Widen docker.publish_ports, or stop something.",
+            hint="Widen docker.publish_ports, or stop another application.",
         )
 
 
-def _second_choice(name: str, wanted: int, port: int, *, free: bool) -> str:
+def _fallback_note(name: str, wanted: int, port: int, *, free: bool) -> str:
     if free:
-        return f"{name} stays at port {port}, where it is known; --set {name}.publish={wanted} moves it to {wanted}"
-    return f"{name}: port {wanted} is taken, it is published on {port} instead"
+        return f"{name} keeps its current port {port}; use --set {name}.publish={wanted} to move it to {wanted}"
+    return f"{name}: port {wanted} is in use; published on {port} instead"
 
 
-def _given_up(
-    app: str, components: Sequence[Component], claims: Mapping[Place, tuple[str, str]], staying: Collection[str]
+def _released_keys(
+    app: str, components: Sequence[Component], claims: Mapping[HostPort, tuple[str, str]], untouched: Collection[str]
 ) -> set[str]:
-    """The keys of the app that want none of what they hold any more: another component may ask for it."""
-    wanted = {key: (how, port) for component in components for key, _, how, port in published(component)}
+    """Return the application's ledger keys whose ports are no longer needed and can pass to another component."""
+    wanted = {
+        key: (publish, port) for component in components for key, _, publish, port in published_ports(component)
+    }
 
-    def gives_up(key: str, port: int) -> bool:
+    def is_released(key: str, port: int) -> bool:
         if key not in wanted:
-            return key.split("/")[0] not in staying
+            return key.split("/")[0] not in untouched
         return wanted[key][0] == "exact" and wanted[key][1] not in (None, port)
 
-    return {key for (port, _), (holder, key) in claims.items() if holder == app and gives_up(key, port)}
+    return {key for (port, _), (holder, key) in claims.items() if holder == app and is_released(key, port)}
 
 
-def _candidates(wanted: int | None, kept: int | None, pool: Iterable[int]) -> Iterable[int]:
-    yield from (port for port in (kept, wanted) if port)
+def _candidates(wanted: int | None, current: int | None, pool: Iterable[int]) -> Iterable[int]:
+    yield from (port for port in (current, wanted) if port)
     yield from pool
 
 
-def _taken(app: str, key: str, port: int, holder: tuple[str, str] | None) -> PortTaken:
+def _port_taken_error(app: str, key: str, port: int, holder: tuple[str, str] | None) -> PortTaken:
     component = key.split("/")[0]
-    who = f"{holder[1].split('/')[0]} of the app {holder[0]}" if holder else "another program on that machine"
+    holder_name = f"{holder[1].split('/')[0]} of application {holder[0]}" if holder else "another process on the host"
     return PortTaken(
-        f"Port {port}, which {component} asks for, is held by {who}.",
+        f"Port {port}, requested by {component}, is in use by {holder_name}.",
         where=key,
         component=component,
-        hint=f"Free it, or choose another: `iarnet fork {app} --set {component}.publish=auto`.",
+        hint=f"Free the port, or choose another: `iarnet retry {app} --set {component}.publish=auto`.",
     )

@@ -1,4 +1,4 @@
-"""Which state is asked for: an old revision again, or a new one from the newest code, analysis and settings."""
+"""Resolution of a change's target: an existing revision, or a new one from the latest source and overrides."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -7,214 +7,245 @@ from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppOverrides, Revision
-from iarnet.models.component import Build, Component
+from iarnet.models.component import BuildSpec, Component
 from iarnet.models.image import BuildRequest
-from iarnet.models.source import Source
+from iarnet.models.source import SourceSnapshot
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.desired import check, qualify, written
-from iarnet.planning.graph import closure, order
-from iarnet.planning.partial_deploy import partial, refuse_all_but_size
-from iarnet.planning.volumes import with_data_kept
+from iarnet.planning.desired import qualify_component, validate_component, with_build_args
+from iarnet.planning.graph import dependency_closure, topological_order
+from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
+from iarnet.planning.volumes import preserve_volume_owners
 from iarnet.runtime import fault_injection
-from iarnet.secrets.base import Secrets
-from iarnet.sources.base import Sources, Tree
+from iarnet.secrets.base import SecretStore
+from iarnet.sources.base import SourceStore, SourceTree
 from iarnet.store.base import Clock, Store
 
-ImageNamer = Callable[[str, Tree, Build], str]
-"""(app, its tree, build) -> a name that changes when what is built does."""
+ImageNamer = Callable[[str, SourceTree, BuildSpec], str]
+"""Maps (application, source tree, build) to an image name that changes whenever the build inputs change."""
 
-Correct = Callable[[Analysis, AppOverrides], Analysis]
-"""The user's settings over what analysis says."""
+OverrideApplier = Callable[[Analysis, AppOverrides], Analysis]
+"""Applies the user's overrides to an analysis."""
 
 
 @dataclass(frozen=True)
-class Target:
-    """`postponed`: the settings that an old revision has otherwise, and the next deployment as they are now."""
+class TargetRevision:
+    """The revision to deploy, with the build request of each component that is built from source.
+
+    `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
+    reapplies.
+    """
 
     revision: Revision
     builds: dict[str, BuildRequest]
-    postponed: tuple[str, ...] = ()
+    deferred_overrides: tuple[str, ...] = ()
 
 
-class Revising:
+class RevisionResolver:
+    """Resolves change requests to revisions, and stores new revisions."""
+
     def __init__(
-        self, store: Store, sources: Sources, secrets: Secrets, name_image: ImageNamer, correct: Correct, clock: Clock
+        self,
+        store: Store,
+        sources: SourceStore,
+        secrets: SecretStore,
+        name_image: ImageNamer,
+        override_analysis: OverrideApplier,
+        clock: Clock,
     ) -> None:
         self._store = store
         self._sources = sources
         self._secrets = secrets
         self._name_image = name_image
-        self._correct = correct
+        self._override_analysis = override_analysis
         self._clock = clock
 
-    async def target(self, prepare: PrepareInput) -> Target:
-        """The revision to reach, stored unless this is a dry run, with the generated secrets that it names."""
+    async def resolve_target(self, prepare: PrepareInput) -> TargetRevision:
+        """Return the revision to deploy. Unless this is a dry run, store it and create its generated secrets."""
         request = prepare.request
         app = await self._store.apps.get(request.app)
         if request.revision is not None and (prepare.compensation or not (request.settings or request.secrets)):
-            revision = await self._old(app, request.revision)
-            if await self._is_away(revision):
-                revision = await self._renumbered(revision, prepare.dry_run)
-            return Target(revision, await self._builds(app, revision), _differing(app.settings, revision.settings))
-        runs = await self._current(app)
-        if request.cause == "migrate" and runs:
-            # What runs, and nothing newer.
-            revision = await self._renumbered(runs, prepare.dry_run)
-            return Target(revision, await self._builds(app, revision))
-        settings = _merged(app.settings, request)
-        _refuse_set(app.name, settings, request.observed)
+            revision = await self._load(app, request.revision)
+            if await self._has_unreachable_instances(revision):
+                revision = await self._renumber(revision, prepare.dry_run)
+            return TargetRevision(
+                revision, await self._build_requests(app, revision), _differing_keys(app.settings, revision.settings)
+            )
+        running = await self._current(app)
+        if request.cause == "migrate" and running:
+            # A migration moves the running revision and picks up no newer source or overrides.
+            revision = await self._renumber(running, prepare.dry_run)
+            return TargetRevision(revision, await self._build_requests(app, revision))
+        overrides = _merge_overrides(app.settings, request)
+        _check_observed_conflicts(app.name, overrides, request.observed)
         try:
-            revision = await self._asked(app, prepare, settings, runs)
+            revision = await self._build_requested(app, prepare, overrides, running)
         except MissingVariable:
-            await self._keep(app, settings, prepare)  # nothing is wrong with them: they may be given one by one
+            await self._save_overrides(
+                app, overrides, prepare
+            )  # the overrides are valid; variables may be set one at a time
             raise
-        await self._keep(app, settings, prepare)
-        revision = await self._saved(revision, prepare.dry_run)
-        return Target(revision, await self._builds(app, revision))
+        await self._save_overrides(app, overrides, prepare)
+        revision = await self._save(revision, prepare.dry_run)
+        return TargetRevision(revision, await self._build_requests(app, revision))
 
-    async def latest(self, name: str) -> Revision:
-        """The last one, or what a deployment would make the first. Raises what would keep it from that."""
-        if latest := await self._latest(name):
+    async def resolve_latest(self, name: str) -> Revision:
+        """Return the latest revision or, if there is none, build and validate the first one without storing it."""
+        if latest := await self._latest_stored(name):
             return latest
         app = await self._store.apps.get(name)
-        return _checked(await self._made(app, "", app.settings, None))
+        return _validate(await self._build_revision(app, "", app.settings, None))
 
-    async def _latest(self, name: str) -> Revision | None:
-        return next(iter(await self._store.facts.revisions(name, limit=1)), None)
+    async def _latest_stored(self, name: str) -> Revision | None:
+        return next(iter(await self._store.revisions.list(name, limit=1)), None)
 
     async def _current(self, app: App) -> Revision | None:
-        """The one that runs, or ran last; where none ever came up, the one that was tried last."""
-        return await self._old(app, app.revision) if app.revision else await self._latest(app.name)
+        """Return the revision that runs or ran last; if none ever started, the one attempted last."""
+        return await self._load(app, app.revision) if app.revision else await self._latest_stored(app.name)
 
-    async def _asked(
-        self, app: App, prepare: PrepareInput, settings: AppOverrides, runs: Revision | None
+    async def _build_requested(
+        self, app: App, prepare: PrepareInput, overrides: AppOverrides, running: Revision | None
     ) -> Revision:
         request = prepare.request
         if request.revision is not None:
-            return _checked(await self._varied(app, await self._old(app, request.revision), request))
-        new = await self._made(app, prepare.commit, settings, runs)
+            return _validate(await self._with_overrides(app, await self._load(app, request.revision), request))
+        new = await self._build_revision(app, prepare.commit, overrides, running)
         if request.components:
-            released = closure(request.components, [c.name for c in new.components], new.edges)
-            new = partial(new, released, await self._there(app, runs or new))
-        return _checked(new)
+            selected = dependency_closure(request.components, [c.name for c in new.components], new.edges)
+            new = build_partial_revision(new, selected, await self._deployed_part(app, running or new))
+        return _validate(new)
 
-    async def _there(self, app: App, revision: Revision) -> Revision:
-        """Of one that never came up, what it has left."""
+    async def _deployed_part(self, app: App, revision: Revision) -> Revision:
+        """Return `revision`, reduced to the components that have instances if no deployment ever succeeded."""
         if app.revision:
             return revision
-        left = {instance.component for instance in await self._store.instances.list(app=app.name)}
-        return revision.model_copy(update={"components": tuple(c for c in revision.components if c.name in left)})
+        existing = {instance.component for instance in await self._store.instances.list(app=app.name)}
+        return revision.model_copy(update={"components": tuple(c for c in revision.components if c.name in existing)})
 
-    async def _varied(self, app: App, old: Revision, request: ChangeRequest) -> Revision:
-        """Only what is asked changes: what else was set, or imported, since then waits for a deployment."""
-        refuse_all_but_size(old, request)
-        settings = _merged(old.settings, request)
-        new = await self._made(app, old.commit, _of(settings, lambda name: name not in old.skipped_components), old)
+    async def _with_overrides(self, app: App, old: Revision, request: ChangeRequest) -> Revision:
+        """Apply only the request's overrides to `old`. Newer overrides and commits wait for a deployment."""
+        validate_skipped_overrides(old, request)
+        overrides = _merge_overrides(old.settings, request)
+        new = await self._build_revision(
+            app, old.commit, _filter_overrides(overrides, lambda name: name not in old.skipped_components), old
+        )
         if not old.skipped_components:
             return new
-        asked = _of(_merged(AppOverrides(), request), lambda name: name in old.skipped_components)
-        varied = self._correct(Analysis(tree=old.tree, components=old.components), asked).components
-        released = {c.name for c in new.components} - old.skipped_components.keys()
-        whole = partial(new, released, old.model_copy(update={"components": varied}))
-        return whole.model_copy(update={"settings": settings})
+        resized = _filter_overrides(
+            _merge_overrides(AppOverrides(), request), lambda name: name in old.skipped_components
+        )
+        varied = self._override_analysis(Analysis(tree=old.tree, components=old.components), resized).components
+        selected = {c.name for c in new.components} - old.skipped_components.keys()
+        merged = build_partial_revision(new, selected, old.model_copy(update={"components": varied}))
+        return merged.model_copy(update={"settings": overrides})
 
-    async def _saved(self, revision: Revision, dry_run: bool) -> Revision:
-        """The latest again when nothing has changed, else with the next number."""
-        latest = await self._latest(revision.app)
-        same = latest if latest and _same(latest, revision) else None
+    async def _save(self, revision: Revision, dry_run: bool) -> Revision:
+        """Reuse the latest revision if nothing changed; otherwise store this one under the next number."""
+        latest = await self._latest_stored(revision.app)
+        same = latest if latest and _is_equivalent(latest, revision) else None
         revision = same or revision.model_copy(update={"number": latest.number + 1 if latest else 1})
         if not dry_run:
             if not same:
-                await self._store.facts.save_revision(revision)
-            fault_injection.reached("revision.saved")
+                await self._store.revisions.save(revision)
+            fault_injection.crash_if_armed("revision.saved")
             await self._ensure_secrets(revision)
         return revision
 
-    async def _keep(self, app: App, settings: AppOverrides, prepare: PrepareInput) -> None:
-        if settings != app.settings and not prepare.dry_run:
-            await self._store.apps.set_settings(app.name, settings)
+    async def _save_overrides(self, app: App, overrides: AppOverrides, prepare: PrepareInput) -> None:
+        if overrides != app.settings and not prepare.dry_run:
+            await self._store.apps.set_overrides(app.name, overrides)
 
-    async def _renumbered(self, revision: Revision, dry_run: bool) -> Revision:
-        """The same under a new number: what is lost keeps its name until it comes back."""
-        latest = await self._latest(revision.app) or revision
-        again = revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
+    async def _renumber(self, revision: Revision, dry_run: bool) -> Revision:
+        """Copy the revision under a new number, because unreachable instances still hold the old names."""
+        latest = await self._latest_stored(revision.app) or revision
+        copy = revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
         if not dry_run:
-            await self._store.facts.save_revision(again)
-        return again
+            await self._store.revisions.save(copy)
+        return copy
 
-    async def _is_away(self, revision: Revision) -> bool:
-        """Instances of it may still run where nobody can be asked now."""
+    async def _has_unreachable_instances(self, revision: Revision) -> bool:
+        """Check whether instances of the revision may still run on an unreachable provider."""
         rows = [row for row in await self._store.instances.list(app=revision.app) if row.revision == revision.number]
         if not rows:
             return False
-        reached = {s.info.id for s in await self._store.providers.states() if s.status == "active"}
-        return any(row.provider_id not in reached for row in rows)
+        reachable = {s.info.id for s in await self._store.providers.list_states() if s.status == "active"}
+        return any(row.provider_id not in reachable for row in rows)
 
-    async def _old(self, app: App, number: int) -> Revision:
-        revision = await self._store.facts.revision(app.name, number)
+    async def _load(self, app: App, number: int) -> Revision:
+        revision = await self._store.revisions.get(app.name, number)
         if revision is None:
-            known = ", ".join(str(r.number) for r in await self._store.facts.revisions(app.name)) or "none"
-            raise NotFound(f"{app.name} has no revision {number}.", where=app.name, hint=f"There are: {known}.")
+            known = ", ".join(str(r.number) for r in await self._store.revisions.list(app.name)) or "none"
+            raise NotFound(
+                f"{app.name} has no revision {number}.", where=app.name, hint=f"Available revisions: {known}."
+            )
         return revision
 
-    async def _made(self, app: App, commit: str, settings: AppOverrides, before: Revision | None) -> Revision:
-        """Of all components, and without a number of its own yet. `before` says where data lies."""
-        source, analysis = await self._analysed(app, commit)
-        components = tuple(qualify(app.name, c, analysis.edges) for c in analysis.components)
-        corrected = self._correct(analysis.model_copy(update={"components": components}), settings)
-        components = tuple(map(written, corrected.components))
+    async def _build_revision(
+        self, app: App, commit: str, overrides: AppOverrides, previous: Revision | None
+    ) -> Revision:
+        """Build a revision of all components, with a placeholder number. `previous` determines volume ownership."""
+        source, analysis = await self._load_analysis(app, commit)
+        components = tuple(qualify_component(app.name, c, analysis.edges) for c in analysis.components)
+        overridden = self._override_analysis(analysis.model_copy(update={"components": components}), overrides)
+        components = tuple(map(with_build_args, overridden.components))
         return Revision(
             app=app.name,
             number=1,
             commit=source.commit,
             tree=source.tree,
             subdir=source.git.subdir,
-            components=with_data_kept(components, await self._holders(before, components) if before else ()),
-            edges=corrected.edges,
-            images=await self._images(app, source, components),
-            settings=settings,
+            components=preserve_volume_owners(
+                components, await self._volume_holders(previous, components) if previous else ()
+            ),
+            edges=overridden.edges,
+            images=await self._image_names(app, source, components),
+            settings=overrides,
             created_at=self._clock(),
         )
 
-    async def _holders(self, runs: Revision, components: Sequence[Component]) -> Sequence[Component]:
-        """Who has data by now. One that comes back has again what it had taken over from another."""
-        back = {c.name for c in components if c.volumes and not runs.component(c.name)}
-        if not back:
-            return runs.components
-        alive, revisions = await self._store.facts.alive(runs.app), await self._store.facts.revisions(runs.app)
-        last = {c.name: c for each in reversed(revisions) if each.number in alive for c in each.components}
-        heirs = (c for c in last.values() if c.name in back and any(volume.owner_component for volume in c.volumes))
-        return (*runs.components, *heirs)
+    async def _volume_holders(self, running: Revision, components: Sequence[Component]) -> Sequence[Component]:
+        """Return the components that have volume data. A re-added component regains the volumes it had inherited."""
+        readded = {c.name for c in components if c.volumes and not running.get_component(c.name)}
+        if not readded:
+            return running.components
+        deployed, revisions = (
+            await self._store.deployments.get_deployed_revisions(running.app),
+            await self._store.revisions.list(running.app),
+        )
+        last = {c.name: c for each in reversed(revisions) if each.number in deployed for c in each.components}
+        inheritors = (
+            c for c in last.values() if c.name in readded and any(volume.owner_component for volume in c.volumes)
+        )
+        return (*running.components, *inheritors)
 
-    async def _analysed(self, app: App, commit: str) -> tuple[Source, Analysis]:
-        source = await self._store.facts.source(app.name, commit)
-        analysis = await self._store.facts.analysis(app.name, source.part) if source else None
+    async def _load_analysis(self, app: App, commit: str) -> tuple[SourceSnapshot, Analysis]:
+        source = await self._store.revisions.get_source(app.name, commit)
+        analysis = await self._store.revisions.get_analysis(app.name, source.app_tree) if source else None
         if source is None or analysis is None:
-            raise NotFound(f"{app.name} is not analysed yet.", where=app.name, hint=f"iarnet deploy {app.name}")
+            raise NotFound(f"{app.name} has not been analyzed yet.", where=app.name, hint=f"iarnet deploy {app.name}")
         if not analysis.components:
             raise NothingToRun(
-                f"{app.name} has nothing to run.", where=app.git.url, hint="Describe it in an iarnet.yaml."
+                f"{app.name} has nothing to run.", where=app.git.url, hint="Declare its components in an iarnet.yaml."
             )
         return source, analysis
 
-    async def _tree(self, app: App, source: Source) -> Tree:
+    async def _tree(self, app: App, source: SourceSnapshot) -> SourceTree:
         tree = await self._sources.tree(app.name, source.tree)
         return tree.subtree(source.git.subdir) if source.git.subdir else tree
 
-    async def _images(self, app: App, source: Source, components: Sequence[Component]) -> dict[str, str]:
-        """By component. The code is looked at only for what is built from it: that takes a process of git's."""
+    async def _image_names(self, app: App, source: SourceSnapshot, components: Sequence[Component]) -> dict[str, str]:
+        """Return each component's image name. The tree is read only for builds, because that spawns Git."""
         images = {c.name: c.image or "" for c in components}
         if built := [(c.name, c.build) for c in components if c.build]:
             tree = await self._tree(app, source)
             images |= {name: self._name_image(app.name, tree, build) for name, build in built}
         return images
 
-    async def _builds(self, app: App, revision: Revision) -> dict[str, BuildRequest]:
+    async def _build_requests(self, app: App, revision: Revision) -> dict[str, BuildRequest]:
         return {
             c.name: BuildRequest(
                 app=app.name,
                 component=c.name,
-                tree=revision.tree_of(c.name),
+                tree=revision.get_tree(c.name),
                 subdir=revision.subdir,
                 build=c.build,
                 image=revision.images[c.name],
@@ -224,74 +255,75 @@ class Revising:
         }
 
     async def _ensure_secrets(self, revision: Revision) -> None:
-        """Make what analysis names, check what the user names: only the former may be made up."""
-        given = set(revision.settings.secrets.values())
-        named = {env.secret for c in revision.components for env in c.env if env.secret}
-        named |= {file.secret for c in revision.components for file in c.files if file.secret}
-        for name in sorted(named & given):
+        """Generate the secrets that the analysis names. Secrets that the user names must already exist."""
+        user_provided = set(revision.settings.secrets.values())
+        referenced = {env.secret for c in revision.components for env in c.env if env.secret}
+        referenced |= {file.secret for c in revision.components for file in c.files if file.secret}
+        for name in sorted(referenced & user_provided):
             await self._secrets.get(name)
-        for name in sorted(named - given):
+        for name in sorted(referenced - user_provided):
             await self._secrets.ensure(name)
-            fault_injection.reached("secret.made")
+            fault_injection.crash_if_armed("secret.generated")
 
 
-def _checked(revision: Revision) -> Revision:
+def _validate(revision: Revision) -> Revision:
     for component in revision.components:
-        check(revision.app, component)
-    order((c.name for c in revision.components), revision.edges)
+        validate_component(revision.app, component)
+    topological_order((c.name for c in revision.components), revision.edges)
     return revision
 
 
-def _of(settings: AppOverrides, counts: Callable[[str], bool]) -> AppOverrides:
-    """Those of some components."""
+def _filter_overrides(overrides: AppOverrides, include: Callable[[str], bool]) -> AppOverrides:
+    """Return the overrides of the components for which `include` is true."""
 
-    def theirs(given: Mapping[str, str]) -> dict[str, str]:
-        return {key: value for key, value in given.items() if counts(key.partition(".")[0])}
+    def select(values: Mapping[str, str]) -> dict[str, str]:
+        return {key: value for key, value in values.items() if include(key.partition(".")[0])}
 
-    return AppOverrides(**{kind: theirs(given) for kind, given in settings})
+    return AppOverrides(**{kind: select(values) for kind, values in overrides})
 
 
-def _merged(settings: AppOverrides, request: ChangeRequest) -> AppOverrides:
-    """What a user says of what was observed is all that counts from then on."""
-    values = _over(settings.values, request.settings, request.secrets)
-    secrets = _over(settings.secrets, request.secrets, request.settings)
-    observed = {k: v for k, v in settings.observed.items() if k not in request.settings} | request.observed
+def _merge_overrides(overrides: AppOverrides, request: ChangeRequest) -> AppOverrides:
+    """Merge the request into the overrides. An explicit override replaces an observed value for good."""
+    values = _overlay(overrides.values, request.settings, request.secrets)
+    secrets = _overlay(overrides.secrets, request.secrets, request.settings)
+    observed = {k: v for k, v in overrides.observed.items() if k not in request.settings} | request.observed
     return AppOverrides(values=values, secrets=secrets, observed=observed)
 
 
-def as_before(now: AppOverrides, before: AppOverrides, keys: Collection[str]) -> AppOverrides:
-    """These keys are again what they were, the others stay."""
+def revert_overrides(current: AppOverrides, previous: AppOverrides, keys: Collection[str]) -> AppOverrides:
+    """Return `current` with `keys` restored to their values in `previous`."""
 
-    def again(now: Mapping[str, str], before: Mapping[str, str]) -> dict[str, str]:
-        return {k: v for k, v in now.items() if k not in keys} | {k: v for k, v in before.items() if k in keys}
+    def restore(current: Mapping[str, str], previous: Mapping[str, str]) -> dict[str, str]:
+        return {k: v for k, v in current.items() if k not in keys} | {k: v for k, v in previous.items() if k in keys}
 
     return AppOverrides(
-        values=again(now.values, before.values),
-        secrets=again(now.secrets, before.secrets),
-        observed=again(now.observed, before.observed),
+        values=restore(current.values, previous.values),
+        secrets=restore(current.secrets, previous.secrets),
+        observed=restore(current.observed, previous.observed),
     )
 
 
-def _over(old: Mapping[str, str], new: Mapping[str, str], other: Mapping[str, str]) -> dict[str, str]:
-    """A key is a value or a secret: giving one takes the other away, and an empty value whatever there was."""
+def _overlay(old: Mapping[str, str], new: Mapping[str, str], other: Mapping[str, str]) -> dict[str, str]:
+    """Merge `new` into `old`. A key is either a value or a secret, so `other` removes it, as does an empty value."""
     return {k: v for k, v in {**old, **new}.items() if v != "" and (k in new or k not in other)}
 
 
-def _differing(now: AppOverrides, then: AppOverrides) -> tuple[str, ...]:
-    new, old = now.values | now.secrets, then.values | then.secrets
+def _differing_keys(current: AppOverrides, older: AppOverrides) -> tuple[str, ...]:
+    new, old = current.values | current.secrets, older.values | older.secrets
     return tuple(sorted(key for key in {*new, *old} if new.get(key) != old.get(key)))
 
 
-def _refuse_set(app: str, settings: AppOverrides, observed: Mapping[str, str]) -> None:
-    for key in sorted(settings.values.keys() & observed.keys()):
+def _check_observed_conflicts(app: str, overrides: AppOverrides, observed: Mapping[str, str]) -> None:
+    for key in sorted(overrides.values.keys() & observed.keys()):
         raise WrongPort(
-            f"{key} is set to {settings.values[key]}, and what has started listens on {observed[key]}.",
+            f"{key} is set to {overrides.values[key]}, but the instance listens on {observed[key]}.",
             component=key.partition(".")[0],
             where=key,
-            hint=f"iarnet deploy {app} --set {key}={observed[key]}; without a value, the setting is taken back.",
+            hint=f"Run `iarnet deploy {app} --set {key}={observed[key]}`, or pass an empty value to remove "
+            "the override.",
         )
 
 
-def _same(a: Revision, b: Revision) -> bool:
+def _is_equivalent(a: Revision, b: Revision) -> bool:
     ignored = {"number", "created_at", "commit", "tree"}
     return a.tree == b.tree and a.model_dump(exclude=ignored) == b.model_dump(exclude=ignored)

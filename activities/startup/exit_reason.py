@@ -1,13 +1,13 @@
-"""The line of a program's log that says why it ended."""
+"""Extraction of the log line that explains why a process exited."""
 
 import re
 from collections.abc import Sequence
 
-_LONGEST = 300
-_THROWN = re.compile(
+_MAX_REASON_CHARS = 300
+_EXCEPTION = re.compile(
     r"""^(?:Caused\ by:\ |Exception\ in\ thread\ "[^"]*"\ |Unhandled\ exception\.\ )(.+)
       | ^((?:[\w$]+\.)*[\w$]*(?:Error|Exception)(?:\ \[\w+\])?:\ .+)    # Python, Node
-      | ^((?:\w+\.)+[A-Z]\w*:\ .+)                                      # Python, with any other name
+      | ^((?:\w+\.)+[A-Z]\w*:\ .+)                                      # Python, other class names
       | ^\S+:\d+:in\ .+?:\ (.+\ \([A-Z][\w:]*\))$                       # Ruby
       | ^((?:PHP\ )?(?:Fatal|Parse)\ error:\ .+)
       | ^((?:panic|fatal\ error):\ .+)                                  # Go""",
@@ -15,21 +15,25 @@ _THROWN = re.compile(
 )
 _FATAL = re.compile(r"\b(?:fatal|emerg)(?:\]:?|:)\s+(?:\d+#\d+: )?(\S.*)", re.IGNORECASE)
 _ERROR = re.compile(r"\berror(?:\]:?|:)\s+(\S.*)", re.IGNORECASE)
-_UNREAD = re.compile(r"(?:Syntax|Indentation|Tab)Error\b")
-_PLACE = re.compile(r"^\s+File \"(.+)\", line (\d+)$|^(/\S+):(\d+)$")
+_SYNTAX_ERROR = re.compile(r"(?:Syntax|Indentation|Tab)Error\b")
+_SOURCE_LOCATION = re.compile(r"^\s+File \"(.+)\", line (\d+)$|^(/\S+):(\d+)$")
 
 
-def reason(lines: Sequence[str]) -> str:
-    """Of the kind that tells most the last, as the cause of a cause comes after it; empty where none stands out."""
-    for kind in (_THROWN, _FATAL, _ERROR):
-        for at in reversed(range(len(lines))):
-            if found := kind.search(lines[at]):
-                says = " ".join(str(found[found.lastindex or 0]).split())[:_LONGEST]
-                return says + _place(lines[:at]) if _UNREAD.match(says) else says
+def find_exit_reason(lines: Sequence[str]) -> str:
+    """Return the log line that best explains an exit, or "" if none stands out.
+
+    Exceptions rank above fatal messages, and those above error messages. Within a rank the last match wins, because
+    root causes are printed last.
+    """
+    for pattern in (_EXCEPTION, _FATAL, _ERROR):
+        for index in reversed(range(len(lines))):
+            if found := pattern.search(lines[index]):
+                message = " ".join(str(found[found.lastindex or 0]).split())[:_MAX_REASON_CHARS]
+                return message + _find_location(lines[:index]) if _SYNTAX_ERROR.match(message) else message
     return ""
 
 
-def _place(above: Sequence[str]) -> str:
-    """Of a file that can't be parsed: the line is shown there, and its number before."""
-    found = next(filter(None, map(_PLACE.match, reversed(above[-5:]))), None)
+def _find_location(above: Sequence[str]) -> str:
+    """Return the file and line number printed above a syntax error as " (file:line)", or ""."""
+    found = next(filter(None, map(_SOURCE_LOCATION.match, reversed(above[-5:]))), None)
     return f" ({':'.join(filter(None, found.groups()))})" if found else ""

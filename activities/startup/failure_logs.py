@@ -1,55 +1,62 @@
-"""What a program said last, for whoever reads why it failed."""
+"""Attachment of an instance's last log lines to its startup error."""
 
 import re
 from collections.abc import Sequence
 
-from activities.startup.exit_reason import reason
+from activities.startup.exit_reason import find_exit_reason
 from iarnet.errors import IarnetError, InstanceExited
 from iarnet.models.instance import InstanceSpec, LogQuery
 from iarnet.providers.base import Provider
 
-_LONGEST = 2000
-_LAST_LINES, _READ_LINES = 30, 300
-_TELLING = 40
-"""Characters. Shorter lines are parts of something, and may well come twice."""
+_MAX_LINE_CHARS = 2000
+_ATTACHED_LINES, _READ_LINES = 30, 300
+_MIN_DEDUPLICATED_CHARS = 40
+"""Shorter lines are usually fragments of multi-line output and may legitimately repeat."""
 
-_LACKING = re.compile(r"(?i:\b(?:set|required|missing|provided?|defined|KeyError)\b)")
-_SETTING = re.compile(r"\b(?!ERR_)[A-Z][A-Z0-9]{0,30}(?:_[A-Z0-9]{1,30}){1,8}\b")
+_MISSING_WORDS = re.compile(r"(?i:\b(?:set|required|missing|provided?|defined|KeyError)\b)")
+_ENV_VAR_NAME = re.compile(r"\b(?!ERR_)[A-Z][A-Z0-9]{0,30}(?:_[A-Z0-9]{1,30}){1,8}\b")
 
 
-async def explain(error: IarnetError, provider: Provider, spec: InstanceSpec) -> None:
-    """Add whose error it is and what the instance said last, of one that has ended first the line that says why."""
+async def attach_failure_logs(error: IarnetError, provider: Provider, spec: InstanceSpec) -> None:
+    """Add the component name and the instance's log tail to `error`, in place.
+
+    If the instance exited, the log line that explains the exit is appended to the message.
+    """
     error.component = error.component or spec.component
     if error.log:
         return
-    lines = await _last_lines(provider, spec.name)
-    error.log = once(lines, _LAST_LINES)
-    if isinstance(error, InstanceExited) and (why := reason(lines)):
-        error.message = f"{error.message.removesuffix('.')}: {why}"
-        error.hint = " ".join(filter(None, (error.hint, _setting(why, spec))))
+    lines = await _read_log_tail(provider, spec.name)
+    error.log = deduplicate_log_tail(lines, _ATTACHED_LINES)
+    if isinstance(error, InstanceExited) and (exit_reason := find_exit_reason(lines)):
+        error.message = f"{error.message.removesuffix('.')}: {exit_reason}"
+        error.hint = " ".join(filter(None, (error.hint, _missing_variable_hint(exit_reason, spec))))
 
 
-def _setting(why: str, spec: InstanceSpec) -> str:
-    """How to give it the variable that it says it lacks."""
-    named = _SETTING.search(why) if _LACKING.search(why) else None
-    return f"To set what it lacks: `iarnet fork {spec.app} --set {spec.component}.env.{named[0]}=…`." if named else ""
+def _missing_variable_hint(exit_reason: str, spec: InstanceSpec) -> str:
+    """Return a hint for setting the environment variable that the exit reason reports as missing, or ""."""
+    match = _ENV_VAR_NAME.search(exit_reason) if _MISSING_WORDS.search(exit_reason) else None
+    return (
+        f"To set the missing variable: `iarnet retry {spec.app} --set {spec.component}.env.{match[0]}=…`."
+        if match
+        else ""
+    )
 
 
-async def _last_lines(provider: Provider, name: str) -> list[str]:
-    """A provider that can't tell has nothing to add to the error."""
+async def _read_log_tail(provider: Provider, name: str) -> list[str]:
+    """Read the instance's log tail. Return no lines if the provider cannot supply them."""
     try:
-        return [line.text[:_LONGEST] async for line in provider.logs(name, LogQuery(tail=_READ_LINES))]
+        return [line.text[:_MAX_LINE_CHARS] async for line in provider.logs(name, LogQuery(tail=_READ_LINES))]
     except IarnetError:
         return []
 
 
-def once(lines: Sequence[str], most: int) -> tuple[str, ...]:
-    """The last of them. What is said again and again, to each health check for example, is there once."""
-    known: set[str] = set()
-    kept: list[str] = []
+def deduplicate_log_tail(lines: Sequence[str], limit: int) -> tuple[str, ...]:
+    """Return the last `limit` lines, collapsing repeats that differ only in digits, such as health check logs."""
+    seen: set[str] = set()
+    unique: list[str] = []
     for line in reversed(lines):
-        plain = re.sub(r"\d+", "0", line)
-        if plain not in known or len(line) < _TELLING:
-            kept.append(line)
-        known.add(plain)
-    return tuple(reversed(kept[:most]))
+        normalized = re.sub(r"\d+", "0", line)
+        if normalized not in seen or len(line) < _MIN_DEDUPLICATED_CHARS:
+            unique.append(line)
+        seen.add(normalized)
+    return tuple(reversed(unique[:limit]))

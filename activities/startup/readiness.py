@@ -1,137 +1,155 @@
-"""Waiting until an instance is started, healthy or completed."""
+"""Readiness polling: waits until an instance is started, healthy or completed."""
 
 import asyncio
 import time
 
-from activities.startup.port_mismatch import Opened
-from iarnet.analysis.keys import is_placeholder
+from activities.startup.port_mismatch import PortMismatchDetector
+from iarnet.analysis.generated_secrets import is_placeholder_value
 from iarnet.errors import InstanceExited, NotFound, NotReady
 from iarnet.models.component import HealthCheck
-from iarnet.models.edge import Condition
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
 from iarnet.models.resources import MIB
 from iarnet.providers.base import Provider
 
-_FIRST_S = 0.02
-_LONGEST_S = 0.5
-_JOB_LIMIT_S = 1500.0
-# What can't be asked is ready once it has run for so long: a program that lacks something ends sooner.
-_STEADY_S = 1.0
-# Who answers 500 has started. Its tables may be on the way still; a mistake stays. (502 and 503 say "not yet".)
-_BROKEN_S = 60.0
+_INITIAL_POLL_INTERVAL_S = 0.02
+_MAX_POLL_INTERVAL_S = 0.5
+_JOB_TIMEOUT_S = 1500.0
+# An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
+_MIN_UPTIME_S = 1.0
+# How long HTTP 500 is tolerated. The server has started and migrations may still be running, but a bug persists. (502
+# and 503 mean "not ready yet".)
+_SERVER_ERROR_TIMEOUT_S = 60.0
 
 
-async def wait_until(
-    provider: Provider, spec: InstanceSpec, goal: Condition, started: Instance | None = None
+async def wait_for_instance(
+    provider: Provider, spec: InstanceSpec, goal: DependencyCondition, started: Instance | None = None
 ) -> Instance:
-    """The instance, once it meets `goal`; `started` is what is known of it. Raises `InstanceExited`, `NotReady`,
-    `WrongPort`.
+    """Poll until the instance meets `goal`, and return it. `started` is its last known state.
 
-    Probes densely at first and ever less often, so that a quick start is noticed at once and a slow one costs little.
-    What has no health check is healthy when it has run for a second. What was ended from outside is started again,
-    once: an engine that goes down takes with it what is starting.
+    The polling interval grows, so that a fast start is noticed immediately and a slow one is cheap. An instance
+    without a health check is healthy after running for one second. An instance that was stopped externally is
+    restarted once, because an engine restart kills starting containers.
+
+    Raises:
+        InstanceExited: The instance exited or disappeared.
+        NotReady: It did not meet the goal in time.
+        WrongPort: It listens on a different port than declared.
     """
     check = spec.health or HealthCheck(type="none")
-    deadline = time.monotonic() + (_JOB_LIMIT_S if goal == "completed" else check.start_period_s)
-    pause = _FIRST_S
-    health = _Health(provider, spec, check)
-    instance, revived = started, False
+    deadline = time.monotonic() + (_JOB_TIMEOUT_S if goal == "completed" else check.start_period_s)
+    interval_s = _INITIAL_POLL_INTERVAL_S
+    health = _StartupProbe(provider, spec, check)
+    instance, restarted = started, False
     while True:
-        # What a probe has seen running still is what it was.
+        # Skip the inspection if the last probe saw the instance running.
         if instance is None or goal == "completed" or instance.state != "running" or not health.last.running:
             instance = await provider.inspect(spec.name)
         if instance is None:
             raise InstanceExited(
-                f"{spec.component} disappeared while it was starting.", component=spec.component, hint=_retry(spec)
+                f"{spec.component} disappeared while it was starting.",
+                component=spec.component,
+                hint=_retry_hint(spec),
             )
         if instance.state == "exited" and (goal != "completed" or instance.exit_code != 0):
-            if not instance.interrupted or revived:
-                raise _exited(spec, instance, goal)
-            instance, revived = await provider.deploy(spec), True
+            if not instance.was_interrupted or restarted:
+                raise _exit_error(spec, instance, goal)
+            instance, restarted = await provider.deploy(spec), True
             continue
         if instance.state == "exited" or (goal == "started" and instance.state == "running"):
             return instance
-        if goal == "healthy" and instance.state == "running" and await health.passes():
+        if goal == "healthy" and instance.state == "running" and await health.is_ready():
             return instance
         if time.monotonic() > deadline:
-            raise _late(spec, check, goal, str(health))
-        await asyncio.sleep(pause)
-        pause = min(_LONGEST_S, pause * 1.3)
+            raise _timeout_error(spec, check, goal, str(health))
+        await asyncio.sleep(interval_s)
+        interval_s = min(_MAX_POLL_INTERVAL_S, interval_s * 1.3)
 
 
-class _Health:
-    """What the checks of one that starts have said until now."""
+class _StartupProbe:
+    """Health check state of a starting instance."""
 
     def __init__(self, provider: Provider, spec: InstanceSpec, check: HealthCheck) -> None:
         self._provider = provider
         self._spec = spec
         self._check = check
-        self._opened = Opened(provider, spec, check)
-        self._running_since = self._broken_since = 0.0
-        self.last = ProbeResult(ready=False, detail="never probed")
+        self._port_detector = PortMismatchDetector(provider, spec, check)
+        self._running_since = self._erroring_since = 0.0
+        self.last = ProbeResult(ready=False, detail="not probed yet")
 
-    async def passes(self) -> bool:
-        """Asked of one that runs. Raises `NotReady` or `WrongPort` when it never will."""
+    async def is_ready(self) -> bool:
+        """Probe the running instance. Raise `NotReady` or `WrongPort` if it will never become healthy."""
         now = time.monotonic()
         self._running_since = self._running_since or now
-        self.last = await _probed(self._provider, self._spec.name, self._check)
+        self.last = await _probe(self._provider, self._spec.name, self._check)
         if self.last.ready:
-            return self._check.type != "none" or time.monotonic() - self._running_since > _STEADY_S
-        self._broken_since = (self._broken_since or now) if self.last.broken else 0.0
-        if self.last.broken and now - self._broken_since > _BROKEN_S:
-            raise _broken(self._spec, self.last.detail)
-        await self._opened.compare()
+            return self._check.type != "none" or time.monotonic() - self._running_since > _MIN_UPTIME_S
+        self._erroring_since = (self._erroring_since or now) if self.last.server_error else 0.0
+        if self.last.server_error and now - self._erroring_since > _SERVER_ERROR_TIMEOUT_S:
+            raise _server_error(self._spec, self.last.detail)
+        await self._port_detector.check()
         return False
 
     def __str__(self) -> str:
-        return f"{self.last.detail}{self._opened}"
+        return f"{self.last.detail}{self._port_detector}"
 
 
-async def _probed(provider: Provider, name: str, check: HealthCheck) -> ProbeResult:
+async def _probe(provider: Provider, name: str, check: HealthCheck) -> ProbeResult:
     try:
         return await provider.probe(name, check)
     except NotFound:
-        return ProbeResult(ready=False, running=False, detail="it is gone")
+        return ProbeResult(ready=False, running=False, detail="instance not found")
 
 
-def _retry(spec: InstanceSpec) -> str:
-    """Also which setting may be the cause: an example's `your_token` is nobody's token."""
-    hint = f"`iarnet retry {spec.app}` goes on from here once the cause is gone."
-    asks = next((one.name for one in spec.env if one.value and not one.secret and is_placeholder(one.value)), None)
-    if asks is None:
+def _retry_hint(spec: InstanceSpec) -> str:
+    """Return the retry hint, naming a variable that still has a placeholder value such as `your_token`."""
+    hint = f"Fix the cause, then run `iarnet retry {spec.app}` to resume."
+    placeholder = next(
+        (
+            variable.name
+            for variable in spec.env
+            if variable.value and not variable.secret and is_placeholder_value(variable.value)
+        ),
+        None,
+    )
+    if placeholder is None:
         return hint
-    change = f"`iarnet fork {spec.app} --set {spec.component}.env.{asks}=…`"
-    return f"{hint} {asks} still has the value of an example; {change} gives it yours."
+    command = f"`iarnet retry {spec.app} --set {spec.component}.env.{placeholder}=…`"
+    return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
 
 
-def _exited(spec: InstanceSpec, instance: Instance, goal: Condition) -> InstanceExited:
+def _exit_error(spec: InstanceSpec, instance: Instance, goal: DependencyCondition) -> InstanceExited:
     mib = max(512, 2 * spec.resources.memory_bytes // MIB)
-    more = f"Give it more memory: `iarnet fork {spec.app} --set {spec.component}.memory={mib}Mi`."
-    hint = more if instance.killed else _retry(spec)
-    what = "before it had done its work" if goal == "completed" else "instead of serving"
+    memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
+    hint = memory_hint if instance.was_killed else _retry_hint(spec)
+    when = "before completing" if goal == "completed" else "during startup"
     return InstanceExited(
-        f"{spec.component} {instance.end} {what}.", component=spec.component, where=spec.name, hint=hint
+        f"{spec.component} {instance.exit_description} {when}.", component=spec.component, where=spec.name, hint=hint
     )
 
 
-def _late(spec: InstanceSpec, check: HealthCheck, goal: Condition, seen: str) -> NotReady:
+def _timeout_error(spec: InstanceSpec, check: HealthCheck, goal: DependencyCondition, detail: str) -> NotReady:
     if goal == "completed":
         return NotReady(
-            f"{spec.component} did not end within {_JOB_LIMIT_S:g} s.", component=spec.component, hint=_retry(spec)
+            f"{spec.component} did not complete within {_JOB_TIMEOUT_S:g} s.",
+            component=spec.component,
+            hint=_retry_hint(spec),
         )
-    longer = f"If it needs longer: `iarnet fork {spec.app} --set {spec.component}.health.start_period=…`."
-    return _unready(spec, f"runs but was not ready within {check.start_period_s:g} s: {seen}", longer)
+    longer = f"If it needs more time: `iarnet retry {spec.app} --set {spec.component}.health.start_period=…`."
+    return _not_ready_error(
+        spec, f"is running but did not become ready within {check.start_period_s:g} s: {detail}", longer
+    )
 
 
-def _broken(spec: InstanceSpec, seen: str) -> NotReady:
-    return _unready(spec, f"has answered with an error of its own for {_BROKEN_S:g} s: {seen}")
+def _server_error(spec: InstanceSpec, detail: str) -> NotReady:
+    return _not_ready_error(spec, f"has returned server errors for {_SERVER_ERROR_TIMEOUT_S:g} s: {detail}")
 
 
-def _unready(spec: InstanceSpec, what: str, *advice: str) -> NotReady:
-    check = f"If the check is wrong: `iarnet fork {spec.app} --set {spec.component}.health.path=/…`."
+def _not_ready_error(spec: InstanceSpec, problem: str, *advice: str) -> NotReady:
+    check = f"If the health check is wrong: `iarnet retry {spec.app} --set {spec.component}.health.path=/…`."
     return NotReady(
-        f"{spec.component} {what}.",
+        f"{spec.component} {problem}.",
         component=spec.component,
         where=spec.name,
-        hint=" ".join((_retry(spec), *advice, check)),
+        hint=" ".join((_retry_hint(spec), *advice, check)),
     )

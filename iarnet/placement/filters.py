@@ -1,112 +1,129 @@
-"""What rules a provider out for a group of components that must be together."""
+"""Placement filters. Each returns why a provider cannot host a group of co-located components, or None if it can."""
 
 from collections.abc import Callable, Sequence
 
-from iarnet.models.placement import Demand, Rejection
+from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
 
-Filter = Callable[[Sequence[Demand], ProviderState], str | None]
+PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
 
 
-def free(state: ProviderState) -> Resources:
-    """`total − reserved − foreign`, where foreign is what is used by others than our own instances: ours count by
-    what they were promised, not by what they happen to use at the moment."""
+def free_resources(state: ProviderState) -> Resources:
+    """Return a provider's free resources: `total − reserved − foreign`.
+
+    Foreign usage is everything not used by managed instances. Those count by their reservation, not their current
+    usage.
+    """
     foreign = state.capacity.used.minus(state.managed_usage)
     return state.capacity.total.minus(state.reserved).minus(foreign)
 
 
-def active(demands: Sequence[Demand], state: ProviderState) -> str | None:
+def filter_by_status(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that is not active."""
     if state.status == "active":
         return None
-    return f"it is {state.status}" + (f": {state.health.problem}" if state.health.problem else "")
+    return f"provider is {state.status}" + (f": {state.health.problem}" if state.health.problem else "")
 
 
-def pinned(demands: Sequence[Demand], state: ProviderState) -> str | None:
+def filter_by_pin(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject every provider except the one that a component is pinned to."""
     for demand in demands:
         if demand.pinned and demand.pinned != state.info.id:
-            return f"{demand.component} stays on {demand.pinned}: {demand.pinned_because}"
+            return f"{demand.component} is pinned to {demand.pinned}: {demand.pinned_because}"
     return None
 
 
-def labels(demands: Sequence[Demand], state: ProviderState) -> str | None:
+def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that lacks a required label."""
     for demand in demands:
         for key, value in demand.labels.items():
             if state.info.labels.get(key) != value:
                 return (
-                    f"{demand.component} wants the label {key}={value}, it has {state.info.labels.get(key, 'none')}"
+                    f"{demand.component} requires label {key}={value}, provider has "
+                    f"{state.info.labels.get(key, 'none')}"
                 )
     return None
 
 
-def capabilities(demands: Sequence[Demand], state: ProviderState) -> str | None:
-    able = state.info.capabilities
+def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that does not support volumes or published ports when a component needs them."""
+    supported = state.info.capabilities
     for demand in demands:
-        if demand.needs_volumes and not able.volumes:
-            return f"{demand.component} needs a volume, and it has none"
-        if demand.needs_publish and not able.publish_ports:
-            return f"{demand.component} publishes a port, and it can't"
+        if demand.needs_volumes and not supported.volumes:
+            return f"{demand.component} needs a volume, but the provider does not support volumes"
+        if demand.needs_publish and not supported.publish_ports:
+            return f"{demand.component} publishes a port, but the provider cannot publish ports"
     return None
 
 
-def resources(demands: Sequence[Demand], state: ProviderState) -> str | None:
-    """Memory, storage and GPU must fit; CPU is scored instead, because its use flickers, unless one instance asks for
-    more cores than there are."""
+def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider with too little free memory, storage or GPU.
+
+    CPU usage fluctuates, so it is scored instead, unless one instance requests more cores than the provider has.
+    """
     cores = state.capacity.total.cpu_millis
     for demand in demands:
         if demand.resources.cpu_millis > cores:
-            return f"{demand.component} wants {demand.resources.cpu_millis / 1000:g} cores, it has {cores / 1000:g}"
-    short = (_short(kind, demands, state) for kind in ("memory_bytes", "storage_bytes", "gpu_millis"))
-    return "; ".join(filter(None, short)) or None
+            requested = demand.resources.cpu_millis
+            return f"{demand.component} requests {requested / 1000:g} cores, provider has {cores / 1000:g}"
+    shortages = (_describe_shortage(kind, demands, state) for kind in ("memory_bytes", "storage_bytes", "gpu_millis"))
+    return "; ".join(filter(None, shortages)) or None
 
 
-def largest(demands: Sequence[Demand], kind: str = "memory_bytes") -> Demand:
-    """Who asks for most, with all of its replicas."""
-    return max(demands, key=lambda demand: _all(demand, kind))
+def largest_demand(demands: Sequence[PlacementDemand], kind: str = "memory_bytes") -> PlacementDemand:
+    """Return the demand that requests the most of resource `kind`, over all its replicas."""
+    return max(demands, key=lambda demand: _total_demand(demand, kind))
 
 
-def fitting(demands: Sequence[Demand], state: ProviderState, kind: str = "memory_bytes") -> int:
-    """How many replicas of the largest there is room for, beside all others."""
-    most = largest(demands, kind)
-    others = sum(_all(demand, kind) for demand in demands) - _all(most, kind)
-    return int(max(0, getattr(free(state), kind) - others) // (getattr(most.resources, kind) or 1))
+def count_fitting_replicas(
+    demands: Sequence[PlacementDemand], state: ProviderState, kind: str = "memory_bytes"
+) -> int:
+    """Return how many replicas of the largest demand fit on the provider alongside the other demands."""
+    biggest = largest_demand(demands, kind)
+    others = sum(_total_demand(demand, kind) for demand in demands) - _total_demand(biggest, kind)
+    return int(max(0, getattr(free_resources(state), kind) - others) // (getattr(biggest.resources, kind) or 1))
 
 
-def _short(kind: str, demands: Sequence[Demand], state: ProviderState) -> str:
-    """Empty where there is enough of it."""
-    wanted, has = sum(_all(demand, kind) for demand in demands), getattr(free(state), kind)
-    if wanted <= has:
+def _describe_shortage(kind: str, demands: Sequence[PlacementDemand], state: ProviderState) -> str:
+    """Describe the shortage of resource `kind`, or return "" if there is enough."""
+    requested, available = (
+        sum(_total_demand(demand, kind) for demand in demands),
+        getattr(free_resources(state), kind),
+    )
+    if requested <= available:
         return ""
-    name, most = kind.partition("_")[0], largest(demands, kind)
-    says = f"{name} {_amount(name, wanted)} wanted, {_amount(name, has)} free"
-    if most.replicas == 1:
-        return says
-    each = _amount(name, getattr(most.resources, kind))
-    return f"{says}: of {most.replicas} × {each} for {most.component} {fitting(demands, state, kind)} fit"
+    name, biggest = kind.partition("_")[0], largest_demand(demands, kind)
+    message = f"{name} {_format_amount(name, requested)} requested, {_format_amount(name, available)} free"
+    if biggest.replicas == 1:
+        return message
+    fitting = count_fitting_replicas(demands, state, kind)
+    each = _format_amount(name, getattr(biggest.resources, kind))
+    return f"{message}: {fitting} of {biggest.replicas} replicas of {biggest.component} ({each} each) fit"
 
 
-def _all(demand: Demand, kind: str) -> int:
+def _total_demand(demand: PlacementDemand, kind: str) -> int:
     return int(getattr(demand.resources, kind)) * demand.replicas
 
 
-FILTERS: tuple[tuple[str, Filter], ...] = (
-    ("status", active),
-    ("pinned", pinned),
-    ("labels", labels),
-    ("capabilities", capabilities),
-    ("resources", resources),
+PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
+    ("status", filter_by_status),
+    ("pinned", filter_by_pin),
+    ("labels", filter_by_labels),
+    ("capabilities", filter_by_capabilities),
+    ("resources", filter_by_resources),
 )
 
 
-def reject(demands: Sequence[Demand], state: ProviderState) -> Rejection | None:
-    """The first filter that says no, with its reason."""
-    for name, rule in FILTERS:
+def find_rejection(demands: Sequence[PlacementDemand], state: ProviderState) -> ProviderRejection | None:
+    """Return the rejection from the first filter that rules out the provider, or None if all pass."""
+    for name, rule in PLACEMENT_FILTERS:
         if reason := rule(demands, state):
-            return Rejection(provider_id=state.info.id, filter=name, reason=reason)
+            return ProviderRejection(provider_id=state.info.id, filter=name, reason=reason)
     return None
 
 
-def _amount(name: str, value: int) -> str:
+def _format_amount(name: str, value: int) -> str:
     if name == "gpu":
         return f"{value / 1000:g}"
     return f"{value / GIB:.1f} GiB" if value >= GIB else f"{value // MIB} MiB"

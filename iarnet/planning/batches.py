@@ -1,4 +1,4 @@
-"""Which operations of a plan a node can carry out as one, without anything waiting longer for it. Pure."""
+"""Grouping of plan operations into batches that a node executes as one activity, without delaying any operation."""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
@@ -6,56 +6,61 @@ from graphlib import TopologicalSorter
 
 from iarnet.models.plan import Operation
 
-MANY = 12
-"""Fewer are an activity each, and so a line each in the timeline of Temporal's web UI."""
+MIN_BATCH_SIZE = 12
+"""Smaller groups run as individual activities, each with its own row in the Temporal web UI timeline."""
 
-# Never both in one: of a batch that is cut short all is done again, and a removal would meet its successor.
-_DIRECTION = {"pull": "comes", "deploy": "comes", "ready": "comes", "remove": "goes"}
+# Creations and removals are never batched together. An interrupted batch is redone in full, and a repeated removal
+# could hit the replacement instance.
+_DIRECTION = {"pull": "create", "deploy": "create", "ready": "create", "remove": "remove"}
 
-Reach = Mapping[str, frozenset[str]]
+Reachability = Mapping[str, frozenset[str]]
 
 
-def batches(operations: Sequence[Operation], alone: Collection[str] = ()) -> tuple[tuple[str, ...], ...]:
-    """The IDs of each, in the order of the plan. None of `alone` is among them.
+def group_into_batches(
+    operations: Sequence[Operation], excluded: Collection[str] = ()
+) -> tuple[tuple[str, ...], ...]:
+    """Return the operation IDs of each batch, in plan order, leaving out the IDs in `excluded`.
 
-    A batch is a *module* of the plan's order (Gallai, 1967): any other operation stands before all of it, behind all
-    of it, or is independent of all of it. So it is no barrier that the plan does not have.
+    A batch is a *module* of the plan's partial order (Gallai, 1967): every other operation precedes all of it,
+    follows all of it, or is independent of all of it. Batching therefore adds no barrier to the plan.
     """
-    able = {op.id: (op.queue, _DIRECTION[op.kind]) for op in operations if op.kind in _DIRECTION}
-    parts = _split((id for id in able if id not in alone), able.__getitem__)
-    if all(len(part) < MANY for part in parts):
+    batch_keys = {op.id: (op.queue, _DIRECTION[op.kind]) for op in operations if op.kind in _DIRECTION}
+    parts = _group_by((id for id in batch_keys if id not in excluded), batch_keys.__getitem__)
+    if all(len(part) < MIN_BATCH_SIZE for part in parts):
         return ()
-    before = {op.id: {*op.after} for op in operations}
-    behind: dict[str, set[str]] = {id: set() for id in before}
+    predecessors = {op.id: {*op.after} for op in operations}
+    successors: dict[str, set[str]] = {id: set() for id in predecessors}
     for op in operations:
         for id in op.after:
-            behind[id].add(op.id)
-    reaches = _reach(before), _reach(behind)
-    return tuple(module for part in parts for module in _modules(part, reaches))
+            successors[id].add(op.id)
+    closures = _transitive_closure(predecessors), _transitive_closure(successors)
+    return tuple(module for part in parts for module in _find_modules(part, closures))
 
 
-def _modules(part: Sequence[str], reaches: Sequence[Reach]) -> Iterator[tuple[str, ...]]:
-    """Partition refinement: those that something outside tells apart are parted, until nothing does."""
-    if len(part) < MANY:
+def _find_modules(part: Sequence[str], closures: Sequence[Reachability]) -> Iterator[tuple[str, ...]]:
+    """Yield the modules within `part` by partition refinement: split it until no outside operation distinguishes
+    members.
+    """
+    if len(part) < MIN_BATCH_SIZE:
         return
     inside = frozenset(part)
-    smaller = _split(part, lambda id: tuple(reach[id] - inside for reach in reaches))
+    smaller = _group_by(part, lambda id: tuple(reach[id] - inside for reach in closures))
     if len(smaller) == 1:
         yield tuple(part)
         return
     for each in smaller:
-        yield from _modules(each, reaches)
+        yield from _find_modules(each, closures)
 
 
-def _reach(neighbours: Mapping[str, set[str]]) -> Reach:
-    """The transitive closure."""
+def _transitive_closure(adjacency: Mapping[str, set[str]]) -> Reachability:
+    """Compute the transitive closure of an adjacency map."""
     found: dict[str, frozenset[str]] = {}
-    for id in TopologicalSorter(neighbours).static_order():
-        found[id] = frozenset(neighbours[id]).union(*(found[other] for other in neighbours[id]))
+    for id in TopologicalSorter(adjacency).static_order():
+        found[id] = frozenset(adjacency[id]).union(*(found[other] for other in adjacency[id]))
     return found
 
 
-def _split(ids: Iterable[str], key: Callable[[str], Hashable]) -> list[list[str]]:
+def _group_by(ids: Iterable[str], key: Callable[[str], Hashable]) -> list[list[str]]:
     found: dict[Hashable, list[str]] = defaultdict(list)
     for id in ids:
         found[key(id)].append(id)

@@ -1,105 +1,135 @@
-"""From what analysis and the user say to the instances that should run."""
+"""Desired state: from analyzed components and overrides to instance specs."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from iarnet.errors import InvalidComponent, MissingVariable
 from iarnet.models.app import Revision
-from iarnet.models.component import HARMLESS_CAPABILITIES, IN_BROWSER, Component, EnvVar
-from iarnet.models.container import File, is_address
+from iarnet.models.component import BROWSER_ENV_PREFIXES, UNPRIVILEGED_CAPABILITIES, Component, EnvVar
+from iarnet.models.container import ContainerFile, is_ipv4_address
 from iarnet.models.edge import Edge
-from iarnet.models.image import made_here
+from iarnet.models.image import is_locally_built
 from iarnet.models.instance import InstanceSpec, PortBinding
-from iarnet.planning.public_urls import told
-from iarnet.secrets.base import made_for
+from iarnet.planning.public_urls import rewrite_public_urls
+from iarnet.secrets.base import app_secret_prefix
 
-Given = TypeVar("Given", EnvVar, File)
+_SecretUser = TypeVar("_SecretUser", EnvVar, ContainerFile)
 
 
-def qualify(app: str, component: Component, edges: Sequence[Edge]) -> Component:
-    """Secret names of an analysis are relative to the app (`db/password`); in a revision they are full. What others
-    wait for to be completed is a job, whatever it looks like."""
+def qualify_component(app: str, component: Component, edges: Sequence[Edge]) -> Component:
+    """Prefix a component's secret names with the application's, and make it a job if others await its completion.
+
+    An analysis names secrets relative to the application (`db/password`); a revision uses full names.
+    """
     awaited = any(edge.to == component.name and edge.condition == "completed" for edge in edges)
-    env = tuple(_qualified(app, env) for env in component.env)
-    files = tuple(_qualified(app, file) for file in component.files)
+    env = tuple(_qualify_secret(app, env) for env in component.env)
+    files = tuple(_qualify_secret(app, file) for file in component.files)
     kind = "job" if awaited else component.kind
     return component.model_copy(update={"env": env, "files": files, "kind": kind})
 
 
-def written(component: Component) -> Component:
-    """With the settings that its build writes into its pages, or asks for while it makes them. What the declaration
-    says of the build counts more."""
+def with_build_args(component: Component) -> Component:
+    """Pass the environment variables that the build needs as build arguments.
+
+    These are the variables embedded in front-end assets and those that the generated Dockerfile declares with `ARG`.
+    Explicitly declared build arguments take precedence.
+    """
     plain = {env.name: env.value for env in component.env if env.value is not None and env.secret is None}
-    recipe = (component.build and component.build.dockerfile_inline) or ""
-    told = {name: value for name, value in plain.items() if name.startswith(IN_BROWSER) or f"\nARG {name}=" in recipe}
-    if component.build is None or not told:
+    dockerfile = (component.build and component.build.dockerfile_inline) or ""
+    build_args = {
+        name: value
+        for name, value in plain.items()
+        if name.startswith(BROWSER_ENV_PREFIXES) or f"\nARG {name}=" in dockerfile
+    }
+    if component.build is None or not build_args:
         return component
-    build = component.build.model_copy(update={"args": told | component.build.args})
+    build = component.build.model_copy(update={"args": build_args | component.build.args})
     return component.model_copy(update={"build": build})
 
 
-def check(app: str, component: Component) -> None:
-    """Refuse what could never run, or must not. Raises `MissingVariable`, `InvalidComponent`."""
+def validate_component(app: str, component: Component) -> None:
+    """Reject a component that cannot or must not run.
+
+    Raises:
+        MissingVariable: A required environment variable or file has no value.
+        InvalidComponent: It names a locally built image, or has several replicas and a writable volume.
+    """
     missing = [env.name for env in component.env if env.required and env.value is None and env.secret is None]
     if missing:
-        given = " ".join(f"--set {component.name}.env.{name}=VALUE" for name in missing)
+        flags = " ".join(f"--set {component.name}.env.{name}=VALUE" for name in missing)
         raise MissingVariable(
-            f"{component.name} needs {', '.join(missing)}, and nobody has set it.",
+            f"{component.name} requires environment variables that are not set: {', '.join(missing)}.",
             component=component.name,
             where=f"{component.name}.env.{missing[0]}",
-            hint=f"iarnet deploy {app} {given}, or --secret with a name.",
+            hint=f"Run `iarnet deploy {app} {flags}`, or use --secret with the name of a secret.",
         )
-    unknown = next((file for file in component.files if file.value is None and file.secret is None), None)
-    if unknown:
+    empty_file = next((file for file in component.files if file.value is None and file.secret is None), None)
+    if empty_file:
         raise MissingVariable(
-            f"{component.name} needs the file {unknown.path}, and nobody has said what is in it.",
+            f"No content is set for the file {empty_file.path} of {component.name}.",
             component=component.name,
-            where=f"{component.name}.file.{unknown.name}",
-            hint=f"iarnet deploy {app} --secret {component.name}.file.{unknown.name}=NAME, of a secret.",
+            where=f"{component.name}.file.{empty_file.name}",
+            hint=f"Run `iarnet deploy {app} --secret {component.name}.file.{empty_file.name}=NAME` with the "
+            "name of a secret.",
         )
-    if component.image and made_here(component.image):
+    if component.image and is_locally_built(component.image):
         raise InvalidComponent(
-            f"{component.name} wants {component.image}, which was built here for an application and belongs to it.",
+            f"{component.name} cannot use {component.image}: locally built images are private to their application.",
             component=component.name,
             where=f"{component.name}.image",
-            hint="Name an image of a registry, or build it from this repository.",
+            hint="Use an image from a registry, or build it from this repository.",
         )
     if component.replicas > 1 and any(not volume.read_only for volume in component.volumes):
         raise InvalidComponent(
-            f"{component.name} keeps data in a volume that one instance writes, so it can't have"
-            f" {component.replicas} replicas.",
+            f"{component.name} has a writable volume, so it cannot have {component.replicas} replicas.",
             component=component.name,
             where=f"{component.name}.replicas",
-            hint=f"Keep one: `iarnet fork {app} --set {component.name}.replicas=1`.",
+            hint=f"Use a single replica: `iarnet retry {app} --set {component.name}.replicas=1`.",
         )
 
 
-def port_key(component: str, port: int, transport: str) -> str:
-    """The name under which the ledger knows a published port."""
+def port_ledger_key(component: str, port: int, transport: str) -> str:
+    """Return the key under which the ledger records a published port."""
     return f"{component}/{port}/{transport}"
 
 
-def published(component: Component) -> Iterable[tuple[str, str, str, int | None]]:
-    """The ports to publish: ledger key, transport, `no`/`auto`/`prefer`/`exact`, wanted host port."""
+def published_ports(component: Component) -> Iterable[tuple[str, str, str, int | None]]:
+    """Yield (ledger key, transport, publish mode, requested host port) for each published port of a component."""
     for port in component.ports:
         if port.publish != "no":
-            yield port_key(component.name, port.port, port.transport), port.transport, port.publish, port.host_port
+            yield (
+                port_ledger_key(component.name, port.port, port.transport),
+                port.transport,
+                port.publish,
+                port.host_port,
+            )
 
 
-def instance_specs(
+def build_instance_specs(
     revision: Revision,
     component: Component,
     host_ports: Mapping[str, int],
     owner: str,
     epoch: int,
     served: Mapping[str, int] | None = None,
-    names: Callable[[Component], Mapping[int, str]] | None = None,
+    public_urls: Callable[[Component], Mapping[int, str]] | None = None,
 ) -> list[InstanceSpec]:
-    """One spec per replica. `served`: the components that are reached through the gateway, with the slots of their
-    addresses. It then holds their published ports; without it the first replica does: a host port has one holder.
-    `names`: the addresses that ports of a component have for people besides."""
+    """Build one instance spec per replica of a component.
+
+    Args:
+        revision: The revision that contains the component.
+        component: The component to build specs for.
+        host_ports: The allocated host port for each ledger key.
+        owner: The installation's owner label.
+        epoch: The epoch of the change.
+        served: The address index of each component behind the gateway. The gateway binds the host ports of these. For
+            other components the first replica does, because a host port has a single holder.
+        public_urls: Returns a component's HTTPS URLs by port.
+    """
     served = served or {}
-    env = told(component, _published_at(component, host_ports), names(component) if names else {})
+    env = rewrite_public_urls(
+        component, _host_ports_by_port(component, host_ports), public_urls(component) if public_urls else {}
+    )
     aliases = {a: served[c.name] for c in revision.components if c.name in served for a in c.aliases}
     own_ports = {} if component.name in served else host_ports
     return [
@@ -123,7 +153,7 @@ def instance_specs(
             user=component.user,
             capabilities=_capabilities(component),
             working_dir=component.working_dir,
-            aliases=(component.name, *(alias for alias in component.aliases if not is_address(alias))),
+            aliases=(component.name, *(alias for alias in component.aliases if not is_ipv4_address(alias))),
             gateway_hosts=dict(sorted((aliases | dict(served)).items())),
             files=component.files,
             container=component.container,
@@ -132,8 +162,8 @@ def instance_specs(
     ]
 
 
-def _published_at(component: Component, host_ports: Mapping[str, int]) -> dict[int, int]:
-    keys = {port.port: port_key(component.name, port.port, port.transport) for port in component.ports}
+def _host_ports_by_port(component: Component, host_ports: Mapping[str, int]) -> dict[int, int]:
+    keys = {port.port: port_ledger_key(component.name, port.port, port.transport) for port in component.ports}
     return {port: host_ports[key] for port, key in keys.items() if key in host_ports}
 
 
@@ -141,25 +171,28 @@ def _capabilities(component: Component) -> tuple[str, ...]:
     dropped = component.container.cap_drop
     if component.capabilities:
         return tuple(name for name in component.capabilities if name not in dropped)
-    return () if "ALL" in dropped else tuple(name for name in _usual(component) if name not in dropped)
+    return () if "ALL" in dropped else tuple(name for name in _default_capabilities(component) if name not in dropped)
 
 
-def _usual(component: Component) -> tuple[str, ...]:
-    """What images expect that start as root to become somebody else (nginx dies without); what names its user, as
-    everything does that we write the recipe of, needs none."""
-    recipe = component.build.dockerfile_inline if component.build else None
-    if component.user or (recipe and "\nUSER " in recipe):
+def _default_capabilities(component: Component) -> tuple[str, ...]:
+    """Return the default Linux capabilities.
+
+    Images that start as root and then switch user need them (nginx fails otherwise). Images that set a user, as all
+    generated Dockerfiles do, need none.
+    """
+    dockerfile = component.build.dockerfile_inline if component.build else None
+    if component.user or (dockerfile and "\nUSER " in dockerfile):
         return ()
-    return tuple(sorted(HARMLESS_CAPABILITIES))
+    return tuple(sorted(UNPRIVILEGED_CAPABILITIES))
 
 
 def _bindings(component: Component, host_ports: Mapping[str, int]) -> tuple[PortBinding, ...]:
     bindings = []
     for port in component.ports:
-        host_port = host_ports.get(port_key(component.name, port.port, port.transport))
+        host_port = host_ports.get(port_ledger_key(component.name, port.port, port.transport))
         bindings.append(PortBinding(port=port.port, protocol=port.transport, host_port=host_port))
     return tuple(bindings)
 
 
-def _qualified(app: str, given: Given) -> Given:
-    return given.model_copy(update={"secret": f"{made_for(app)}/{given.secret}"}) if given.secret else given
+def _qualify_secret(app: str, item: _SecretUser) -> _SecretUser:
+    return item.model_copy(update={"secret": f"{app_secret_prefix(app)}/{item.secret}"}) if item.secret else item

@@ -1,21 +1,22 @@
-"""Desired against actual: the operations between them, as a DAG."""
+"""Diff of desired against actual instances, as a DAG of plan operations."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from iarnet.models.edge import Condition, Edge
+from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.plan import Kept, Operation
-from iarnet.planning.graph import closure, order
+from iarnet.models.plan import KeptInstance, Operation
+from iarnet.planning.graph import dependency_closure, topological_order
 
-COMMIT = "commit"
+COMMIT_OPERATION_ID = "commit"
+"""ID of the barrier operation after which old instances are removed."""
 
 
 @dataclass(frozen=True)
-class Wanted:
-    """One instance that should run, and where. `build` makes its image, when it is ours to make."""
+class DesiredInstance:
+    """An instance that should run, and its provider. `build` is set if its image is built from source."""
 
     spec: InstanceSpec
     provider_id: str
@@ -23,61 +24,71 @@ class Wanted:
 
 
 @dataclass(frozen=True)
-class World:
-    """What a plan is made from. `scope`: the components to touch; `unreachable`: providers not to be called;
-    `renewed`: the components to replace although they are the same, as what they need has another address;
-    `old_edges`: those of what is to go; `proven`: the epoch of the last change that ended well. What a later one has
-    made may never have become ready. `silent`: the instances that users are led away from until they answer again.
+class DiffInput:
+    """The input of `diff_instances`.
 
-    `undoing`: what is there is a release that did not come about, and each component goes back as soon as it can.
-    `release` maps a provider to the volumes to remove there, with the network, once nothing runs.
+    Attributes:
+        desired: Instances that should run.
+        actual: Instances that exist.
+        edges: Dependencies among the desired components.
+        old_edges: Dependencies among the existing components.
+        scope: Components that may be changed; None means all.
+        unreachable: Providers that must not be called.
+        force_replace: Components to replace even if unchanged, for example because a dependency's address changed.
+        rolling_back: The existing instances belong to a failed release, so each component reverts as early as it can.
+        last_successful_epoch: Epoch of the last successful change. Newer instances may never have become ready.
+        suspended: Instances that get no traffic until they are healthy again.
+        release: For each provider to vacate, the volumes to remove along with the network once nothing runs there.
     """
 
-    wanted: Sequence[Wanted]
+    desired: Sequence[DesiredInstance]
     actual: Sequence[Instance]
     edges: Sequence[Edge] = ()
     old_edges: Sequence[Edge] = ()
     scope: Collection[str] | None = None
     unreachable: Collection[str] = ()
-    renewed: Collection[str] = ()
-    undoing: bool = False
-    proven: int = 0
-    silent: Collection[str] = ()
+    force_replace: Collection[str] = ()
+    rolling_back: bool = False
+    last_successful_epoch: int = 0
+    suspended: Collection[str] = ()
     release: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @cached_property
     def rank(self) -> Mapping[str, int]:
-        """Of each component that is wanted: what it needs comes before it."""
-        names = order((w.spec.component for w in self.wanted), self.edges)
+        """Topological position of each desired component, dependencies first."""
+        names = topological_order((w.spec.component for w in self.desired), self.edges)
         return {name: rank for rank, name in enumerate(names)}
 
 
-def diff(world: World) -> tuple[tuple[Operation, ...], tuple[Kept, ...]]:
-    """Operations in an order that respects `after`, and the instances that stay.
+def diff_instances(state: DiffInput) -> tuple[tuple[Operation, ...], tuple[KeptInstance, ...]]:
+    """Return the operations, in an order consistent with `after`, and the instances that are kept.
 
-    A component starts once everything it needs meets its edge's condition. Old instances go when all that is new is
-    there, and what needed them is gone: until then nothing has to be made again for the old revision. Where two can't
-    coexist (a volume with one writer, a host port that both publish, one name) the old one goes first, as late as
+    A component starts once each dependency meets its edge's condition. Old instances are removed only after all new
+    ones are ready and their own dependents are gone, so until then a rollback has nothing to recreate. If old and new
+    cannot coexist (a writable volume, the same host port, the same name), the old one is removed first, as late as
     possible.
     """
-    world = replace(world, renewed={*world.renewed, *_left_to_silence(world)})
-    world = replace(world, wanted=[_as_begun(wanted, world) for wanted in world.wanted])
-    kept = _kept(world)
+    state = replace(state, force_replace={*state.force_replace, *_left_with_only_suspended(state)})
+    state = replace(state, desired=[_reuse_unconfirmed_name(desired, state) for desired in state.desired])
+    kept = _kept_instances(state)
     names = {k.instance for k in kept}
-    new = [w for w in world.wanted if w.spec.name not in names and _in_scope(world, w.spec.component)]
-    new = [w for w in new if not _is_kept(w, kept, world)]
+    new = [w for w in state.desired if w.spec.name not in names and _in_scope(state, w.spec.component)]
+    new = [w for w in new if not _is_kept(w, kept, state)]
     old = [
         instance
-        for instance in world.actual
+        for instance in state.actual
         if instance.name not in names
-        and not _is_adopted(instance, new, world)
-        and _in_scope(world, instance.component)
-        and instance.provider_id not in world.unreachable
+        and not _is_adopted(instance, new, state)
+        and _in_scope(state, instance.component)
+        and instance.provider_id not in state.unreachable
     ]
-    operations = [*_builds(new), *(op for wanted in new for op in _deploys(wanted, new, old, world))]
-    if not world.undoing:
-        operations += _commit(operations, new, old)
-    operations += [_remove(instance, new, old, world) for instance in old]
+    operations = [
+        *_build_operations(new),
+        *(op for desired in new for op in _deploy_operations(desired, new, old, state)),
+    ]
+    if not state.rolling_back:
+        operations += _commit_operations(operations, new, old)
+    operations += [_remove_operation(instance, new, old, state) for instance in old]
     operations += [
         Operation(
             id=f"release.{provider}",
@@ -85,95 +96,100 @@ def diff(world: World) -> tuple[tuple[Operation, ...], tuple[Kept, ...]]:
             provider_id=provider,
             volumes=volumes,
             after=tuple(op.id for op in operations if op.kind == "remove" and op.provider_id == provider),
-            reason="nothing of the app is left here",
+            reason="no instances left on this provider",
         )
-        for provider, volumes in world.release.items()
-        if provider not in world.unreachable
+        for provider, volumes in state.release.items()
+        if provider not in state.unreachable
     ]
     return tuple(operations), tuple(kept)
 
 
-def _left_to_silence(world: World) -> set[str]:
-    """The components of which something answers and would go, while nothing that stays does."""
-    if world.undoing or not world.silent:
+def _left_with_only_suspended(state: DiffInput) -> set[str]:
+    """Return the components that would lose their responsive instances and keep only suspended ones."""
+    if state.rolling_back or not state.suspended:
         return set()
-    stay = {(i.provider_id, i.name) for i in (_alike(wanted, world) for wanted in world.wanted) if i}
-    answer = [i for i in world.actual if i.state == "running" and i.name not in world.silent]
-    goes = {i.component for i in answer if (i.provider_id, i.name) not in stay}
-    return goes - {i.component for i in answer if (i.provider_id, i.name) in stay}
+    staying = {(i.provider_id, i.name) for i in (_find_match(desired, state) for desired in state.desired) if i}
+    responsive = [i for i in state.actual if i.state == "running" and i.name not in state.suspended]
+    losing = {i.component for i in responsive if (i.provider_id, i.name) not in staying}
+    return losing - {i.component for i in responsive if (i.provider_id, i.name) in staying}
 
 
-def _kept(world: World) -> list[Kept]:
-    stay = {(i.provider_id, i.name) for i in (_stayer(wanted, world) for wanted in world.wanted) if i}
+def _kept_instances(state: DiffInput) -> list[KeptInstance]:
+    staying = {(i.provider_id, i.name) for i in (_find_keepable(desired, state) for desired in state.desired) if i}
     kept = []
-    for instance in world.actual:
-        if not _in_scope(world, instance.component):
-            kept.append(_keep(instance, "not part of this change"))
-        elif (instance.provider_id, instance.name) in stay:
-            kept.append(_keep(instance, "unchanged"))
+    for instance in state.actual:
+        if not _in_scope(state, instance.component):
+            kept.append(_to_kept(instance, "not part of this change"))
+        elif (instance.provider_id, instance.name) in staying:
+            kept.append(_to_kept(instance, "unchanged"))
     return kept
 
 
-def _as_begun(wanted: Wanted, world: World) -> Wanted:
-    """Under the name of the one that a change has begun and not seen through, or that is lost: it is adopted or made
-    again, and waited for."""
-    there = _alike(wanted, world)
-    if there is None or _stays_as_it_is(there, world):
-        return wanted
-    return replace(wanted, spec=wanted.spec.model_copy(update={"name": there.name, "revision": there.revision}))
-
-
-def _stayer(wanted: Wanted, world: World) -> Instance | None:
-    """The one that is wanted already, if it is known to have become ready."""
-    there = _alike(wanted, world)
-    return there if there and _stays_as_it_is(there, world) else None
-
-
-def _stays_as_it_is(instance: Instance, world: World) -> bool:
-    if instance.state == "running":
-        return instance.epoch <= world.proven
-    return instance.state != "lost"
-
-
-def _alike(wanted: Wanted, world: World) -> Instance | None:
-    """What is as wanted already; of two, as while what is the same is replaced, the one of that name. What is lost is
-    better than nothing."""
-    found = [instance for instance in world.actual if _matches(wanted, instance, world.renewed)]
-    return min(found, key=lambda i: (i.state == "lost", i.name != wanted.spec.name), default=None)
-
-
-def _matches(wanted: Wanted, instance: Instance, renewed: Collection[str]) -> bool:
-    """The instance is what is wanted already, whatever revision made it."""
-    alive = instance.state in ("running", "lost") and instance.component not in renewed
-    return (
-        (alive or wanted.spec.is_done_by(instance))
-        and instance.component == wanted.spec.component
-        and instance.replica == wanted.spec.replica
-        and instance.provider_id == wanted.provider_id
-        and instance.spec_hash == wanted.spec.spec_hash
+def _reuse_unconfirmed_name(desired: DesiredInstance, state: DiffInput) -> DesiredInstance:
+    """Reuse the name of a matching lost or unconfirmed instance, so that it is adopted or recreated, then awaited."""
+    existing = _find_match(desired, state)
+    if existing is None or _can_keep(existing, state):
+        return desired
+    return replace(
+        desired, spec=desired.spec.model_copy(update={"name": existing.name, "revision": existing.revision})
     )
 
 
-def _is_kept(wanted: Wanted, kept: Sequence[Kept], world: World) -> bool:
+def _find_keepable(desired: DesiredInstance, state: DiffInput) -> Instance | None:
+    """Return the existing instance that matches `desired` and is known to have become ready."""
+    existing = _find_match(desired, state)
+    return existing if existing and _can_keep(existing, state) else None
+
+
+def _can_keep(instance: Instance, state: DiffInput) -> bool:
+    if instance.state == "running":
+        return instance.epoch <= state.last_successful_epoch
+    return instance.state != "lost"
+
+
+def _find_match(desired: DesiredInstance, state: DiffInput) -> Instance | None:
+    """Return the best matching existing instance. Prefer one that is not lost, then one with the desired name."""
+    found = [instance for instance in state.actual if _matches(desired, instance, state.force_replace)]
+    return min(found, key=lambda i: (i.state == "lost", i.name != desired.spec.name), default=None)
+
+
+def _matches(desired: DesiredInstance, instance: Instance, force_replace: Collection[str]) -> bool:
+    """Check whether the instance satisfies the desired spec, regardless of the revision that created it."""
+    alive = instance.state in ("running", "lost") and instance.component not in force_replace
+    return (
+        (alive or desired.spec.is_completed_by(instance))
+        and instance.component == desired.spec.component
+        and instance.replica == desired.spec.replica
+        and instance.provider_id == desired.provider_id
+        and instance.spec_hash == desired.spec.spec_hash
+    )
+
+
+def _is_kept(desired: DesiredInstance, kept: Sequence[KeptInstance], state: DiffInput) -> bool:
     names = {k.instance for k in kept}
-    return any(_matches(wanted, instance, world.renewed) for instance in world.actual if instance.name in names)
+    return any(
+        _matches(desired, instance, state.force_replace) for instance in state.actual if instance.name in names
+    )
 
 
-def _is_adopted(instance: Instance, new: Sequence[Wanted], world: World) -> bool:
-    """It has the name of what comes and can become that as it is, or is of that name elsewhere."""
-    for wanted in (w for w in new if w.spec.name == instance.name):
-        same = wanted.spec.spec_hash == instance.spec_hash and instance.component not in world.renewed
-        if same or wanted.provider_id != instance.provider_id:
+def _is_adopted(instance: Instance, new: Sequence[DesiredInstance], state: DiffInput) -> bool:
+    """Check whether a new instance takes over this one unchanged, or takes its name on another provider."""
+    for desired in (w for w in new if w.spec.name == instance.name):
+        same = desired.spec.spec_hash == instance.spec_hash and instance.component not in state.force_replace
+        if same or desired.provider_id != instance.provider_id:
             return True
     return False
 
 
-def _builds(new: Sequence[Wanted]) -> list[Operation]:
-    """One per image. Generated recipes over the same folder begin alike, and an engine reuses the layers of a build
-    only once it has ended: so these follow each other."""
+def _build_operations(new: Sequence[DesiredInstance]) -> list[Operation]:
+    """Return one build operation per image.
+
+    Generated Dockerfiles with the same context share their first layers, and an engine reuses layers only from
+    finished builds, so these builds are chained.
+    """
     operations: list[Operation] = []
     last: dict[str, str] = {}
-    for image, build in _makers(new).items():
+    for image, build in _builds_by_image(new).items():
         before = last.get(build.build.context) if build.build.dockerfile_inline else None
         operations.append(
             Operation(
@@ -182,7 +198,7 @@ def _builds(new: Sequence[Wanted]) -> list[Operation]:
                 component=build.component,
                 build=build,
                 after=(before,) if before else (),
-                reason=f"image {image}",
+                reason=f"new instances need image {image}",
             )
         )
         if build.build.dockerfile_inline:
@@ -190,30 +206,32 @@ def _builds(new: Sequence[Wanted]) -> list[Operation]:
     return operations
 
 
-def _makers(new: Sequence[Wanted]) -> dict[str, BuildRequest]:
-    """Image -> who makes it; components that share an image share its build."""
-    makers: dict[str, BuildRequest] = {}
-    for wanted in new:
-        if wanted.build:
-            makers.setdefault(wanted.build.image, wanted.build)
-    return makers
+def _builds_by_image(new: Sequence[DesiredInstance]) -> dict[str, BuildRequest]:
+    """Map each image to its build request. Components that share an image share its build."""
+    requests: dict[str, BuildRequest] = {}
+    for desired in new:
+        if desired.build:
+            requests.setdefault(desired.build.image, desired.build)
+    return requests
 
 
-def _deploys(wanted: Wanted, new: Sequence[Wanted], old: Sequence[Instance], world: World) -> list[Operation]:
-    spec, edges = wanted.spec, world.edges
-    first = [i for i in old if _gives_way(i, wanted)]
-    goal: Condition = "completed" if spec.kind == "job" else "healthy"
+def _deploy_operations(
+    desired: DesiredInstance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
+) -> list[Operation]:
+    spec, edges = desired.spec, state.edges
+    conflicting = [i for i in old if _conflicts_with(i, desired)]
+    goal: DependencyCondition = "completed" if spec.kind == "job" else "healthy"
     early = any(e.to == spec.component and e.condition == "started" for e in edges)
     deploy = Operation(
         id=_deploy_id(spec),
         kind="deploy",
         component=spec.component,
-        provider_id=wanted.provider_id,
+        provider_id=desired.provider_id,
         instance=spec.name,
         spec=spec,
         until="started" if early else goal,
-        after=(*_prerequisites(wanted, new, edges), *(_remove_id(i) for i in first)),
-        reason=_reason(wanted, old, world),
+        after=(*_prerequisites(desired, new, edges), *(_remove_id(i) for i in conflicting)),
+        reason=_deploy_reason(desired, old, state),
     )
     if not early:
         return [deploy]
@@ -223,130 +241,145 @@ def _deploys(wanted: Wanted, new: Sequence[Wanted], old: Sequence[Instance], wor
     return [deploy, ready]
 
 
-def _prerequisites(wanted: Wanted, new: Sequence[Wanted], edges: Sequence[Edge]) -> tuple[str, ...]:
-    """The image, and what the component needs of what is deployed in the same plan."""
-    build = (f"build.{_makers(new)[wanted.build.image].component}",) if wanted.build else ()
-    needs = {e.to: e.condition for e in edges if e.from_ == wanted.spec.component}
+def _prerequisites(
+    desired: DesiredInstance, new: Sequence[DesiredInstance], edges: Sequence[Edge]
+) -> tuple[str, ...]:
+    """Return the IDs of the instance's build and of its dependencies' operations in this plan."""
+    build = (f"build.{_builds_by_image(new)[desired.build.image].component}",) if desired.build else ()
+    needs = {e.to: e.condition for e in edges if e.from_ == desired.spec.component}
     return build + tuple(
         _milestone(other.spec, needs[other.spec.component], edges) for other in new if other.spec.component in needs
     )
 
 
-def _milestone(spec: InstanceSpec, condition: Condition, edges: Sequence[Edge]) -> str:
+def _milestone(spec: InstanceSpec, condition: DependencyCondition, edges: Sequence[Edge]) -> str:
     early = any(e.to == spec.component and e.condition == "started" for e in edges)
     return _ready_id(spec) if early and condition != "started" else _deploy_id(spec)
 
 
-def _gives_way(instance: Instance, wanted: Wanted) -> bool:
-    """Whether it must have gone before the other comes. A host port may be taken over from another component."""
-    spec = wanted.spec
-    if instance.provider_id != wanted.provider_id:
+def _conflicts_with(instance: Instance, desired: DesiredInstance) -> bool:
+    """Check whether `instance` must be removed before `desired` starts. Host ports may conflict across components."""
+    spec = desired.spec
+    if instance.provider_id != desired.provider_id:
         return False
     if instance.component != spec.component:
-        return _publish_one(instance, spec)
+        return _shares_host_port(instance, spec)
     if instance.name == spec.name:
         return True
     if spec.kind == "job" and instance.state == "exited":
-        return False  # a job that is done runs no more
-    return _publish_one(instance, spec) or any(not volume.read_only for volume in spec.volumes)
+        return False  # a finished job no longer uses its ports or volumes
+    return _shares_host_port(instance, spec) or any(not volume.read_only for volume in spec.volumes)
 
 
-def _publish_one(instance: Instance, spec: InstanceSpec) -> bool:
-    for port in instance.ports:  # of very many pairs most publish nothing
+def _shares_host_port(instance: Instance, spec: InstanceSpec) -> bool:
+    for port in instance.ports:  # a plain loop for speed: most of the many pairs publish nothing
         if port.host_port and any((port.host_port, port.protocol) == (p.host_port, p.protocol) for p in spec.ports):
             return True
     return False
 
 
-def _commit(operations: Sequence[Operation], new: Sequence[Wanted], old: Sequence[Instance]) -> list[Operation]:
-    """The end of what comes, where something goes because of it."""
-    if not new or not any(_stays(instance, new) for instance in old):
+def _commit_operations(
+    operations: Sequence[Operation], new: Sequence[DesiredInstance], old: Sequence[Instance]
+) -> list[Operation]:
+    """Return the barrier after all new instances, if any removal has to wait for it."""
+    if not new or not any(_can_overlap(instance, new) for instance in old):
         return []
-    coming = tuple(op.id for op in operations if op.kind in ("deploy", "ready"))
-    return [Operation(id=COMMIT, kind="commit", after=coming, reason="all that is new is there")]
+    deploying = tuple(op.id for op in operations if op.kind in ("deploy", "ready"))
+    return [
+        Operation(
+            id=COMMIT_OPERATION_ID, kind="commit", after=deploying, reason="switch traffic to the new instances"
+        )
+    ]
 
 
-def _remove(instance: Instance, new: Sequence[Wanted], old: Sequence[Instance], world: World) -> Operation:
-    if not _stays(instance, new):
-        after = _before_it_gives_way(instance, new, old, world)
-        reason = _why_it_gives_way(instance, new)
+def _remove_operation(
+    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
+) -> Operation:
+    if not _can_overlap(instance, new):
+        after = _early_removal_prerequisites(instance, new, old, state)
+        reason = _conflict_reason(instance, new)
     else:
-        # Old instances go in the order of the old edges and successors come in the order of the new ones. Mixing the
-        # two would make a circle where an edge has changed its direction.
-        gone = [i for i in _users(instance, old, world) if _stays(i, new)]
-        after = {_remove_id(i) for i in gone} | _come(instance, new, world)
-        reason = "replaced" if _successors(instance, new) else "no longer wanted"
+        # Removals follow the old edges and creations follow the new ones. Mixing the two would create a cycle where
+        # an edge has reversed direction.
+        dependents = [i for i in _old_dependents(instance, old, state) if _can_overlap(i, new)]
+        after = {_remove_id(i) for i in dependents} | _removal_prerequisites(instance, new, state)
+        reason = "replaced" if _replacements(instance, new) else "no longer needed"
     return Operation(
         id=_remove_id(instance),
         kind="remove",
         component=instance.component,
         provider_id=instance.provider_id,
         instance=instance.name,
-        hold=not _stays(instance, new),
+        hold=not _can_overlap(instance, new),
         after=tuple(sorted(after)),
         reason=reason,
     )
 
 
-def _why_it_gives_way(instance: Instance, new: Sequence[Wanted]) -> str:
-    to = {w.spec.component for w in new if _gives_way(instance, w)}
-    whom = "its successor" if instance.component in to else ", ".join(sorted(to))
-    return f"gives way to {whom}: the two can't run side by side"
+def _conflict_reason(instance: Instance, new: Sequence[DesiredInstance]) -> str:
+    blocked = {w.spec.component for w in new if _conflicts_with(instance, w)}
+    blocked_names = "its replacement" if instance.component in blocked else ", ".join(sorted(blocked))
+    return f"must stop before {blocked_names} starts: they cannot run at the same time"
 
 
-def _come(instance: Instance, new: Sequence[Wanted], world: World) -> set[str]:
-    """What has to be there before an instance goes that need not give way."""
-    if not world.undoing:
-        return {COMMIT} if new else set()
-    if not _successors(instance, new):
+def _removal_prerequisites(instance: Instance, new: Sequence[DesiredInstance], state: DiffInput) -> set[str]:
+    """Return the operations that must succeed before a non-conflicting instance is removed."""
+    if not state.rolling_back:
+        return {COMMIT_OPERATION_ID} if new else set()
+    if not _replacements(instance, new):
         return set()
-    both = {instance.component, *(e.from_ for e in world.edges if e.to == instance.component)}
-    return {_milestone(w.spec, "healthy", world.edges) for w in new if w.spec.component in both}
+    affected = {instance.component, *(e.from_ for e in state.edges if e.to == instance.component)}
+    return {_milestone(w.spec, "healthy", state.edges) for w in new if w.spec.component in affected}
 
 
-def _before_it_gives_way(
-    instance: Instance, new: Sequence[Wanted], old: Sequence[Instance], world: World
+def _early_removal_prerequisites(
+    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
 ) -> set[str]:
-    """What the first that it makes room for needs: others may need that one. And when a release is undone, what used
-    it and waits for nothing that comes."""
-    blocked = [w for w in new if _gives_way(instance, w)]
-    first = min(world.rank[w.spec.component] for w in blocked)
+    """Return the operations that must precede the removal of a conflicting instance.
+
+    These are the prerequisites of the first instance that it blocks, since the others may depend on that one. In a
+    rollback they also include the removal of its dependents that do not wait for a new instance.
+    """
+    blocked = [w for w in new if _conflicts_with(instance, w)]
+    first = min(state.rank[w.spec.component] for w in blocked)
     needs = {
-        need for w in blocked if world.rank[w.spec.component] == first for need in _prerequisites(w, new, world.edges)
+        need for w in blocked if state.rank[w.spec.component] == first for need in _prerequisites(w, new, state.edges)
     }
-    if not world.undoing:
+    if not state.rolling_back:
         return needs
-    waiting = _needed(new, world)
-    users = (i for i in _users(instance, old, world) if i.component not in waiting and _stays(i, new))
-    return needs | {_remove_id(i) for i in users}
+    waiting = _with_old_dependencies(new, state)
+    dependents = (
+        i for i in _old_dependents(instance, old, state) if i.component not in waiting and _can_overlap(i, new)
+    )
+    return needs | {_remove_id(i) for i in dependents}
 
 
-def _needed(new: Sequence[Wanted], world: World) -> set[str]:
-    """The components that come, and what the old ones of that name needed."""
-    coming = {w.spec.component for w in new}
-    names = coming | {name for e in world.old_edges for name in (e.from_, e.to)}
-    return closure(sorted(coming), names, world.old_edges)
+def _with_old_dependencies(new: Sequence[DesiredInstance], state: DiffInput) -> set[str]:
+    """Return the components being deployed, plus their dependencies according to the old edges."""
+    deploying = {w.spec.component for w in new}
+    names = deploying | {name for e in state.old_edges for name in (e.from_, e.to)}
+    return dependency_closure(sorted(deploying), names, state.old_edges)
 
 
-def _users(instance: Instance, old: Sequence[Instance], world: World) -> list[Instance]:
-    """Who goes, too, and needed it."""
-    needed_by = {e.from_ for e in world.old_edges if e.to == instance.component}
+def _old_dependents(instance: Instance, old: Sequence[Instance], state: DiffInput) -> list[Instance]:
+    """Return the old instances that depend on this one."""
+    needed_by = {e.from_ for e in state.old_edges if e.to == instance.component}
     return [i for i in old if i.component in needed_by]
 
 
-def _successors(instance: Instance, new: Sequence[Wanted]) -> list[Wanted]:
+def _replacements(instance: Instance, new: Sequence[DesiredInstance]) -> list[DesiredInstance]:
     return [w for w in new if w.spec.component == instance.component]
 
 
-def _stays(instance: Instance, new: Sequence[Wanted]) -> bool:
-    """Until its successors are there."""
-    return not any(_gives_way(instance, w) for w in new)
+def _can_overlap(instance: Instance, new: Sequence[DesiredInstance]) -> bool:
+    """Check whether the instance can keep running until its replacements are ready."""
+    return not any(_conflicts_with(instance, w) for w in new)
 
 
-def _reason(wanted: Wanted, old: Sequence[Instance], world: World) -> str:
-    spec = wanted.spec
-    if there := _alike(wanted, world):
-        return "was lost" if there.state == "lost" else "begun by an earlier attempt"
+def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: DiffInput) -> str:
+    spec = desired.spec
+    if existing := _find_match(desired, state):
+        return "was lost" if existing.state == "lost" else "started by an earlier attempt"
     before = [i for i in old if i.component == spec.component and i.replica == spec.replica]
     if not before:
         return "new"
@@ -354,17 +387,19 @@ def _reason(wanted: Wanted, old: Sequence[Instance], world: World) -> str:
         return f"was {before[0].state}"
     if before[0].spec_hash != spec.spec_hash:
         return "changed"
-    if before[0].provider_id != wanted.provider_id:
-        return "moves here"
-    return "does not answer" if before[0].name in world.silent else "what it needs has another address"
+    if before[0].provider_id != desired.provider_id:
+        return "moved to this provider"
+    return "not responding" if before[0].name in state.suspended else "a dependency's address changed"
 
 
-def _in_scope(world: World, component: str) -> bool:
-    return world.scope is None or component in world.scope
+def _in_scope(state: DiffInput, component: str) -> bool:
+    return state.scope is None or component in state.scope
 
 
-def _keep(instance: Instance, reason: str) -> Kept:
-    return Kept(instance=instance.name, component=instance.component, provider_id=instance.provider_id, reason=reason)
+def _to_kept(instance: Instance, reason: str) -> KeptInstance:
+    return KeptInstance(
+        instance=instance.name, component=instance.component, provider_id=instance.provider_id, reason=reason
+    )
 
 
 def _deploy_id(spec: InstanceSpec) -> str:

@@ -1,7 +1,7 @@
-"""What the store knows against what a provider has: everything that is wrong, and what to do about each.
+"""Drift detection: compares the store with a provider's resources and decides how to correct each difference.
 
-An application is judged only while it is *settled*: no change of it runs, and none began or ended while its provider
-was being asked. Objects of other owners never come here.
+An application is evaluated only while it is *settled*: no change is running, and none started or ended while the
+provider was queried. Resources of other owners are never passed in.
 """
 
 from collections import defaultdict
@@ -11,25 +11,33 @@ from functools import cached_property
 
 from iarnet.models.app import App
 from iarnet.models.instance import Instance
-from iarnet.models.lease import Lease, Place
-from iarnet.models.reconciliation import Belonging, Finding
+from iarnet.models.lease import HostPort, Lease
+from iarnet.models.reconciliation import DriftFinding, ManagedResource
 from iarnet.models.traffic import Endpoint, Service
 
-_RUNS = ("running", "degraded", "failed")
-CHANGING = ("deploying", "stopping", "deleting")
-"""Of these a change runs, or is gone."""
+_DEPLOYED_STATUSES = ("running", "degraded", "failed")
+CHANGING_STATUSES = ("deploying", "stopping", "deleting")
+"""Application statuses that mean a change is running or was interrupted."""
 
-_UNSEEN = ("pending", "lost", "removed")
+_NOT_RUNNING_STATES = ("pending", "lost", "removed")
 
 
 @dataclass(frozen=True)
-class Known:
-    """What the store says, read after the provider has said what it has.
+class StoreSnapshot:
+    """The store's contents, read after the provider listed its resources.
 
-    `before`: the apps as they were before that; `abandoned`: those that change, while no change of them runs.
-    `rows`: of all providers, and `jobs` the names of those that are to end. Leases, ports (to their app), services
-    and endpoints are of this provider. `active`: the providers that answer, of all `providers`. `secrets`: the apps
-    that have some made for them; `data`: those that have volumes, wherever, None when that can't be told now.
+    Attributes:
+        provider_id: The provider being reconciled. Leases, ports, services and endpoints are limited to it.
+        before: The applications as read before the provider was queried.
+        apps: The applications as read afterwards.
+        abandoned: Applications in a changing status that have no running change workflow.
+        rows: Instance records of all providers.
+        jobs: Names of instances that are expected to exit.
+        ports: The application that has claimed each host port.
+        active: IDs of the reachable providers.
+        providers: IDs of all providers.
+        secrets: Applications that have generated secrets.
+        apps_with_volumes: Applications with volumes on any provider, or None if that cannot be determined now.
     """
 
     provider_id: str
@@ -39,223 +47,253 @@ class Known:
     rows: Sequence[Instance] = ()
     jobs: Collection[str] = ()
     leases: Sequence[Lease] = ()
-    ports: Mapping[Place, str] = field(default_factory=dict)
+    ports: Mapping[HostPort, str] = field(default_factory=dict)
     services: Sequence[Service] = ()
     endpoints: Sequence[Endpoint] = ()
     active: Collection[str] = ()
     providers: Collection[str] = ()
     secrets: Collection[str] = ()
-    data: Collection[str] | None = None
+    apps_with_volumes: Collection[str] | None = None
 
-    def settled(self, app: str) -> bool:
-        now, then = self.apps.get(app), self.before.get(app)
-        if now is None or then is None:
-            return now is then
-        return now.epoch == then.epoch and not {now.status, then.status} & set(CHANGING)
+    def is_settled(self, app: str) -> bool:
+        """Return whether no change to the application was running while the provider was queried."""
+        current, earlier = self.apps.get(app), self.before.get(app)
+        if current is None or earlier is None:
+            return current is earlier
+        return current.epoch == earlier.epoch and not {current.status, earlier.status} & set(CHANGING_STATUSES)
 
-    def runs(self, app: str) -> bool:
-        """Or is meant to."""
+    def should_run(self, app: str) -> bool:
+        """Return whether the application is deployed and is supposed to be running."""
         found = self.apps.get(app)
-        return found is not None and found.status in _RUNS and found.revision > 0
+        return found is not None and found.status in _DEPLOYED_STATUSES and found.revision > 0
 
-    # Kept once made: there may be thousands of rows.
+    # Cached, because there may be thousands of rows.
 
     @cached_property
-    def here(self) -> dict[str, Instance]:
+    def local_rows(self) -> dict[str, Instance]:
+        """Instance records of this provider, by name."""
         return {row.name: row for row in self.rows if row.provider_id == self.provider_id}
 
     @cached_property
-    def elsewhere(self) -> set[tuple[str, str]]:
-        """Name and provider's ID of what others know as theirs."""
+    def on_other_providers(self) -> set[tuple[str, str]]:
+        """Name and provider-assigned ID of each instance recorded for another provider."""
         return {(row.name, row.id) for row in self.rows if row.provider_id != self.provider_id}
 
     @cached_property
     def apps_here(self) -> set[str]:
-        return {row.app for row in self.here.values()}
+        """Applications that have instance records on this provider."""
+        return {row.app for row in self.local_rows.values()}
 
     @cached_property
     def apps_with_rows(self) -> set[str]:
+        """Applications that have instance records on any provider."""
         return {row.app for row in self.rows}
 
     @cached_property
-    def work(self) -> set[tuple[str, str, int]]:
-        """What somebody is known to do, wherever."""
+    def recorded_replicas(self) -> set[tuple[str, str, int]]:
+        """The (application, component, replica) of every instance record, on any provider."""
         return {(row.app, row.component, row.replica) for row in self.rows}
 
 
-def reconciled(known: Known, belongings: Sequence[Belonging], *, remove_volumes: bool = False) -> tuple[Finding, ...]:
-    """What is wrong, in the order in which it is to be put right. Of an app that changes only that it has to wait."""
-    found = list(_all(known, belongings, remove_volumes))
-    unsettled = {f.app for f in found if f.app and not known.settled(f.app)} | {*known.abandoned}
+def detect_drift(
+    stored: StoreSnapshot, resources: Sequence[ManagedResource], *, remove_volumes: bool = False
+) -> tuple[DriftFinding, ...]:
+    """Return the findings in the order in which to correct them.
+
+    An application that is not settled gets a single finding: wait for its change, or heal if the change was
+    interrupted.
+    """
+    found = list(_all_findings(stored, resources, remove_volumes))
+    unsettled = {f.app for f in found if f.app and not stored.is_settled(f.app)} | {*stored.abandoned}
     return (
-        *(_unsettled(known, app) for app in sorted(unsettled)),
+        *(_unsettled_finding(stored, app) for app in sorted(unsettled)),
         *(f for f in found if f.app not in unsettled),
     )
 
 
-def _unsettled(known: Known, app: str) -> Finding:
-    if app in known.abandoned:
-        return _finding("application", app, app, "heal", "its change is gone")
-    return _finding("application", app, app, "wait", "a change of it is under way")
+def _unsettled_finding(stored: StoreSnapshot, app: str) -> DriftFinding:
+    if app in stored.abandoned:
+        return _finding("application", app, app, "heal", "its change was interrupted")
+    return _finding("application", app, app, "wait", "a change is in progress")
 
 
-def _all(known: Known, belongings: Sequence[Belonging], remove_volumes: bool) -> Iterator[Finding]:
-    instances = [b for b in belongings if b.kind == "instance"]
-    # Users are led away from what goes before it goes.
-    yield from _traffic(known, [b.instance for b in instances if b.instance and not b.astray])
-    yield from _instances(known, instances)
-    yield from _lost(known, {b.name for b in instances if not b.astray})
-    yield from _twins(known, {b.name for b in instances})
-    yield from _networks(known, belongings)
-    yield from _gateways(known, belongings)
-    yield from _volumes(known, belongings, remove_volumes)
-    yield from _claims(known)
-    yield from _secrets(known)
+def _all_findings(
+    stored: StoreSnapshot, resources: Sequence[ManagedResource], remove_volumes: bool
+) -> Iterator[DriftFinding]:
+    instances = [b for b in resources if b.kind == "instance"]
+    # Traffic comes first, so that an instance is drained before it is removed.
+    yield from _traffic_findings(stored, [b.instance for b in instances if b.instance and not b.misnamed])
+    yield from _instance_findings(stored, instances)
+    yield from _missing_findings(stored, {b.name for b in instances if not b.misnamed})
+    yield from _duplicate_findings(stored, {b.name for b in instances})
+    yield from _network_findings(stored, resources)
+    yield from _gateway_findings(stored, resources)
+    yield from _volume_findings(stored, resources, remove_volumes)
+    yield from _ledger_findings(stored)
+    yield from _secret_findings(stored)
 
 
-def _instances(known: Known, belongings: Iterable[Belonging]) -> Iterator[Finding]:
-    for belonging in belongings:
-        instance = belonging.instance
-        if instance is None or _is_seen_twice(known, instance):
+def _instance_findings(stored: StoreSnapshot, resources: Iterable[ManagedResource]) -> Iterator[DriftFinding]:
+    for resource in resources:
+        instance = resource.instance
+        if instance is None or _is_recorded_elsewhere(stored, instance):
             continue
-        if _is_missed(known, belonging, instance):
-            yield _of(belonging, "heal", f"nothing else that is known of {belonging.app} does its work")
-        elif reason := _unwanted(known, belonging, instance):
-            yield _of(belonging, "remove", reason)
-        elif known.apps[belonging.app].status == "stopped":
-            yield _of(belonging, "stop", f"{belonging.app} is stopped")
-        elif instance.state == "running" and known.here[belonging.name].state in _UNSEEN:
-            yield _of(belonging, "adopt", f"it runs, and was taken for {known.here[belonging.name].state}")
+        if _is_sole_unrecorded(stored, resource, instance):
+            yield _resource_finding(resource, "heal", f"no recorded instance of {resource.app} covers this replica")
+        elif reason := _removal_reason(stored, resource, instance):
+            yield _resource_finding(resource, "remove", reason)
+        elif stored.apps[resource.app].status == "stopped":
+            yield _resource_finding(resource, "stop", f"{resource.app} is stopped")
+        elif instance.state == "running" and stored.local_rows[resource.name].state in _NOT_RUNNING_STATES:
+            yield _resource_finding(
+                resource, "adopt", f"running, but recorded as {stored.local_rows[resource.name].state}"
+            )
 
 
-def _is_missed(known: Known, belonging: Belonging, instance: Instance) -> bool:
-    """Its row went as its provider was given up for lost. A change takes it in, or removes it if nobody wants it."""
-    alone = (instance.app, instance.component, instance.replica) not in known.work
-    return alone and known.runs(belonging.app) and not belonging.astray
+def _is_sole_unrecorded(stored: StoreSnapshot, resource: ManagedResource, instance: Instance) -> bool:
+    """Check whether an unrecorded instance is the only one for its replica.
+
+    Its record was deleted when the provider was considered lost. A change adopts it, or removes it if it is not
+    needed.
+    """
+    is_only_replica = (instance.app, instance.component, instance.replica) not in stored.recorded_replicas
+    return is_only_replica and stored.should_run(resource.app) and not resource.misnamed
 
 
-def _unwanted(known: Known, belonging: Belonging, instance: Instance) -> str:
-    """Why nobody wants it. Empty when somebody does."""
-    row = known.here.get(belonging.name)
-    if belonging.app not in known.apps:
-        return f"{belonging.app} is gone"
-    if belonging.astray:
-        return "it isn't where a deployment would look for what has its name"
+def _removal_reason(stored: StoreSnapshot, resource: ManagedResource, instance: Instance) -> str:
+    """Return why the instance should be removed, or "" if it should stay."""
+    row = stored.local_rows.get(resource.name)
+    if resource.app not in stored.apps:
+        return f"{resource.app} was deleted"
+    if resource.misnamed:
+        return "its name does not match its labels"
     if row is None:
-        return f"no deployment of {belonging.app} has asked for it here"
-    if row.app != belonging.app or row.spec_hash != instance.spec_hash:
-        return f"it is {instance.spec_hash}, and {row.spec_hash} of {row.app} was asked for"
+        return f"no deployment of {resource.app} requested it on this provider"
+    if row.app != resource.app or row.spec_hash != instance.spec_hash:
+        return f"its spec hash is {instance.spec_hash}, but {row.app} expects {row.spec_hash}"
     return ""
 
 
-def _is_seen_twice(known: Known, instance: Instance) -> bool:
-    """One engine may be connected under two names: what the other knows as its own is not an orphan here."""
-    return (instance.name, instance.id) in known.elsewhere
+def _is_recorded_elsewhere(stored: StoreSnapshot, instance: Instance) -> bool:
+    """Check whether the instance is recorded under another provider ID, as one engine may be connected twice."""
+    return (instance.name, instance.id) in stored.on_other_providers
 
 
-def _lost(known: Known, there: Collection[str]) -> Iterator[Finding]:
-    """What was asked for here and isn't. A job that has ended needs nothing more."""
-    for row in known.here.values():
-        if row.name in there or (row.name in known.jobs and row.state == "exited"):
+def _missing_findings(stored: StoreSnapshot, present: Collection[str]) -> Iterator[DriftFinding]:
+    """Yield findings for recorded instances that the provider does not have. Finished jobs are exempt."""
+    for row in stored.local_rows.values():
+        if row.name in present or (row.name in stored.jobs and row.state == "exited"):
             continue
-        if known.runs(row.app):
-            yield _finding("instance", row.name, row.app, "heal", "it is not there any more")
+        if stored.should_run(row.app):
+            yield _finding("instance", row.name, row.app, "heal", "missing from the provider")
         else:
-            yield _finding("instance", row.name, row.app, "forget", f"it is not there, and {row.app} does not run")
+            yield _finding(
+                "instance", row.name, row.app, "forget", f"missing from the provider, and {row.app} is not running"
+            )
 
 
-def _twins(known: Known, there: Collection[str]) -> Iterator[Finding]:
-    """Two that do the same work, both where they can be seen: a move or a change was cut short."""
-    doing: dict[tuple[str, str, int], list[Instance]] = defaultdict(list)
-    for row in known.rows:
-        if row.provider_id in known.active and known.runs(row.app) and known.apps[row.app].status != "failed":
-            doing[row.app, row.component, row.replica].append(row)
-    for row in known.here.values():
-        others = [other for other in doing[row.app, row.component, row.replica] if other is not row]
-        if others and row.name in there:
-            reason = f"{others[0].name} on {others[0].provider_id} does the same work"
+def _duplicate_findings(stored: StoreSnapshot, present: Collection[str]) -> Iterator[DriftFinding]:
+    """Yield findings for duplicate replicas on reachable providers, left by an interrupted migration or change."""
+    by_replica: dict[tuple[str, str, int], list[Instance]] = defaultdict(list)
+    for row in stored.rows:
+        if (
+            row.provider_id in stored.active
+            and stored.should_run(row.app)
+            and stored.apps[row.app].status != "failed"
+        ):
+            by_replica[row.app, row.component, row.replica].append(row)
+    for row in stored.local_rows.values():
+        others = [other for other in by_replica[row.app, row.component, row.replica] if other is not row]
+        if others and row.name in present:
+            reason = f"duplicate of {others[0].name} on {others[0].provider_id}"
             yield _finding("instance", row.name, row.app, "heal", reason)
 
 
-def _traffic(known: Known, instances: Iterable[Instance]) -> Iterator[Finding]:
-    names = {row.name for row in known.rows}
-    led = {endpoint.instance for endpoint in known.endpoints}
-    through = {(service.app, service.component) for service in known.services}
-    for endpoint in known.endpoints:
-        # Without a revision it is a server outside, which a person has added.
+def _traffic_findings(stored: StoreSnapshot, instances: Iterable[Instance]) -> Iterator[DriftFinding]:
+    names = {row.name for row in stored.rows}
+    routed = {endpoint.instance for endpoint in stored.endpoints}
+    proxied = {(service.app, service.component) for service in stored.services}
+    for endpoint in stored.endpoints:
+        # An endpoint without a revision is an external server that a user added.
         if endpoint.revision is not None and endpoint.instance not in names:
-            yield _finding("endpoint", endpoint.instance, endpoint.app, "forget", "there is no such instance")
-    for app in sorted({service.app for service in known.services}):
-        if reason := _needless(known, app):
+            yield _finding("endpoint", endpoint.instance, endpoint.app, "forget", "its instance does not exist")
+    for app in sorted({service.app for service in stored.services}):
+        if reason := _unused_listener_reason(stored, app):
             yield _finding("service", app, app, "close", reason)
     for instance in instances:
-        wanted = instance.state == "running" and instance.name in known.here and known.runs(instance.app)
-        if wanted and (instance.app, instance.component) in through and instance.name not in led:
-            yield _finding("endpoint", instance.name, instance.app, "admit", "it runs, and nobody is led to it")
+        wanted = (
+            instance.state == "running" and instance.name in stored.local_rows and stored.should_run(instance.app)
+        )
+        if wanted and (instance.app, instance.component) in proxied and instance.name not in routed:
+            yield _finding("endpoint", instance.name, instance.app, "admit", "running, but receives no traffic")
 
 
-def _needless(known: Known, app: str) -> str:
-    """Why its addresses here serve nobody. What came up of an app that failed is kept, with them."""
-    found = known.apps.get(app)
+def _unused_listener_reason(stored: StoreSnapshot, app: str) -> str:
+    """Return why the application's listeners here are unused, or "". A failed one keeps those of its instances."""
+    found = stored.apps.get(app)
     if found is None or found.status == "stopped":
-        return f"{app} is {'stopped' if found else 'gone'}"
-    if app in known.apps_here:
+        return f"{app} {'is stopped' if found else 'was deleted'}"
+    if app in stored.apps_here:
         return ""
-    if not known.runs(app):
-        return f"{app} does not run"
-    return f"{app} runs elsewhere" if app in known.apps_with_rows else ""
+    if not stored.should_run(app):
+        return f"{app} is not running"
+    return f"{app} runs on another provider" if app in stored.apps_with_rows else ""
 
 
-def _networks(known: Known, belongings: Sequence[Belonging]) -> Iterator[Finding]:
-    used = {b.app for b in belongings if b.kind == "instance"} | {s.app for s in known.services} | known.apps_here
-    for network in (b for b in belongings if b.kind == "network"):
-        if network.app not in known.apps:
-            yield _of(network, "remove", f"{network.app} is gone")
-        elif network.astray:
-            yield _of(network, "remove", "it isn't where a deployment would look for it")
+def _network_findings(stored: StoreSnapshot, resources: Sequence[ManagedResource]) -> Iterator[DriftFinding]:
+    used = {b.app for b in resources if b.kind == "instance"} | {s.app for s in stored.services} | stored.apps_here
+    for network in (b for b in resources if b.kind == "network"):
+        if network.app not in stored.apps:
+            yield _resource_finding(network, "remove", f"{network.app} was deleted")
+        elif network.misnamed:
+            yield _resource_finding(network, "remove", "its name does not match its labels")
         elif network.app not in used:
-            yield _of(network, "remove", f"nothing of {network.app} is here")
+            yield _resource_finding(network, "remove", f"{network.app} has no instances on this provider")
 
 
-def _volumes(known: Known, belongings: Sequence[Belonging], remove: bool) -> Iterator[Finding]:
-    """Data: of an app that is there it is never touched, of one that is gone only when that is asked for."""
-    for volume in (b for b in belongings if b.kind == "volume"):
-        if volume.app not in known.apps:
-            yield _of(volume, "remove" if remove else "keep", f"{volume.app} is gone, and this is its data")
+def _volume_findings(
+    stored: StoreSnapshot, resources: Sequence[ManagedResource], remove: bool
+) -> Iterator[DriftFinding]:
+    """Yield findings for the volumes of deleted applications. They are removed only on request."""
+    for volume in (b for b in resources if b.kind == "volume"):
+        if volume.app not in stored.apps:
+            yield _resource_finding(
+                volume, "remove" if remove else "keep", f"data of the deleted application {volume.app}"
+            )
 
 
-def _gateways(known: Known, belongings: Sequence[Belonging]) -> Iterator[Finding]:
-    for gateway in (b for b in belongings if b.kind == "gateway"):
-        if gateway.name not in known.providers:
-            yield _of(gateway, "remove", f"{gateway.name} is no provider any more")
+def _gateway_findings(stored: StoreSnapshot, resources: Sequence[ManagedResource]) -> Iterator[DriftFinding]:
+    for gateway in (b for b in resources if b.kind == "gateway"):
+        if gateway.name not in stored.providers:
+            yield _resource_finding(gateway, "remove", f"provider {gateway.name} is no longer registered")
 
 
-def _claims(known: Known) -> Iterator[Finding]:
-    """Room and ports that nobody can be using. What is only selected (epoch 0) ends by itself."""
-    for lease in known.leases:
-        if lease.app not in known.apps:
-            yield _finding("lease", lease.id, lease.app, "forget", f"{lease.app} is gone")
-        elif lease.instance not in known.here and (lease.state == "active" or lease.epoch):
-            yield _finding("lease", lease.id, lease.app, "forget", "there is no such instance")
-    for app in sorted(set(known.ports.values()) - known.apps.keys()):
-        held = sorted(place for place, holder in known.ports.items() if holder == app)
+def _ledger_findings(stored: StoreSnapshot) -> Iterator[DriftFinding]:
+    """Yield findings for unused leases and port claims. Selection leases (epoch 0) expire on their own."""
+    for lease in stored.leases:
+        if lease.app not in stored.apps:
+            yield _finding("lease", lease.id, lease.app, "forget", f"{lease.app} was deleted")
+        elif lease.instance not in stored.local_rows and (lease.state == "active" or lease.epoch):
+            yield _finding("lease", lease.id, lease.app, "forget", "its instance does not exist")
+    for app in sorted(set(stored.ports.values()) - stored.apps.keys()):
+        held = sorted(host_port for host_port, holder in stored.ports.items() if holder == app)
         ports = ", ".join(f"{port}/{transport}" for port, transport in held)
-        yield _finding("port", ports, app, "forget", f"{app} is gone")
+        yield _finding("port", ports, app, "forget", f"{app} was deleted")
 
 
-def _secrets(known: Known) -> Iterator[Finding]:
-    """Those that were made for an app outlive it with its data, and no longer."""
-    if known.data is None:
+def _secret_findings(stored: StoreSnapshot) -> Iterator[DriftFinding]:
+    """Yield findings for generated secrets, which outlive their application only as long as its volumes do."""
+    if stored.apps_with_volumes is None:
         return
-    for app in sorted(set(known.secrets) - known.apps.keys() - set(known.data)):
-        yield _finding("secret", app, app, "forget", f"{app} is gone, and no data that needs them is left")
+    for app in sorted(set(stored.secrets) - stored.apps.keys() - set(stored.apps_with_volumes)):
+        yield _finding("secret", app, app, "forget", f"{app} was deleted and has no volumes left")
 
 
-def _of(belonging: Belonging, action: str, reason: str) -> Finding:
-    return _finding(belonging.kind, belonging.name, belonging.app, action, reason, belonging.id)
+def _resource_finding(resource: ManagedResource, action: str, reason: str) -> DriftFinding:
+    return _finding(resource.kind, resource.name, resource.app, action, reason, resource.id)
 
 
-def _finding(kind: str, name: str, app: str, action: str, reason: str, id: str = "") -> Finding:
-    return Finding.model_validate(
+def _finding(kind: str, name: str, app: str, action: str, reason: str, id: str = "") -> DriftFinding:
+    return DriftFinding.model_validate(
         {"kind": kind, "name": name, "app": app, "action": action, "reason": reason, "id": id}
     )

@@ -1,24 +1,31 @@
-"""What the gateway listens for, and when: before its instances come, and until the last of them has gone."""
+"""Planning of gateway listeners: opened before their instances start, and closed after the last one is removed."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from iarnet.models.component import Component, HealthCheck, Port
-from iarnet.models.container import is_address
+from iarnet.models.container import is_ipv4_address
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import HTTP_PROTOCOLS, ServedPort
-from iarnet.planning.desired import port_key
-from iarnet.planning.port_handover import Handover, Place, before, in_turn
+from iarnet.planning.desired import port_ledger_key
+from iarnet.planning.port_handover import (
+    OptionalHostPort,
+    PortHandover,
+    filter_in_dependency_order,
+    transitive_dependencies,
+)
 
-ADDRESSES = 16
-"""That an app may have on a provider. Each is a network of the engine, of which a machine can't have any number."""
+MAX_GATEWAY_ADDRESSES = 16
+"""Limit per application and provider. Each address needs an engine network, and a host supports only so many."""
 
 
 @dataclass(frozen=True)
-class Serving:
-    """On one provider: what is served before the change and after it, and the instances that traffic is to reach
-    although the change leaves them as they are."""
+class GatewayPortsDiff:
+    """The ports that one provider's gateway serves before and after a change.
+
+    `admits` names instances that the change keeps but that still have to be admitted to traffic.
+    """
 
     before: tuple[ServedPort, ...] = ()
     after: tuple[ServedPort, ...] = ()
@@ -26,184 +33,219 @@ class Serving:
 
     @property
     def moved(self) -> set[str]:
-        """The components that are not where they were: what runs and knows the old address must be replaced."""
-        now = {port.component: port.address_index for port in self.after}
-        return {port.component for port in self.before if now.get(port.component) != port.address_index}
+        """Components whose gateway address changes. Instances that use the old address must be replaced."""
+        new_indexes = {port.component: port.address_index for port in self.after}
+        return {port.component for port in self.before if new_indexes.get(port.component) != port.address_index}
 
 
-def served(
+def assign_gateway_ports(
     components: Sequence[Component],
     host_ports: Mapping[str, int],
     before: Sequence[ServedPort],
-    lowest: int,
-    held: Collection[Place] = (),
+    lowest_port: int,
+    foreign_ports: Collection[OptionalHostPort] = (),
 ) -> tuple[tuple[ServedPort, ...], list[str]]:
-    """The ports that these components have at the gateway, and notes about who can't have them.
+    """Assign gateway addresses to the ports of `components`.
 
-    The components of an app share an address there; one that wants a TCP or UDP port which another has at the first
-    is at the next where it is free. Who is served already stays where it is. `before`: all that is served of the app
-    here; a port that its holder gives up is free only afterwards. Whoever wants a port that the gateway can't open,
-    below `lowest` or `held` by a stranger, is left as it is: its neighbours reach it directly.
+    An application's components share one address. A component whose TCP or UDP port is taken there gets the next
+    address at which it is free. Components that are already served keep their address. A component with a port that
+    the gateway cannot bind is left out and reached directly.
+
+    Args:
+        components: The components to put behind the gateway.
+        host_ports: The allocated host port for each ledger key.
+        before: The application's currently served ports. Those that this change gives up are not yet free.
+        lowest_port: The lowest port that the gateway may bind.
+        foreign_ports: Ports that another process has bound on all addresses.
+
+    Returns:
+        The served ports, and a note for each component that is left out.
     """
-    at = {port.component: port.address_index for port in before}
+    current_index = {port.component: port.address_index for port in before}
     found: list[ServedPort] = []
     notes: list[str] = []
-    for component in sorted(components, key=lambda c: c.name not in at):
-        wanted = [] if component.kind == "job" else [_served(component, port, host_ports) for port in component.ports]
+    for component in sorted(components, key=lambda c: c.name not in current_index):
+        wanted = (
+            []
+            if component.kind == "job"
+            else [_to_served_port(component, port, host_ports) for port in component.ports]
+        )
         others = [port for port in (*before, *found) if port.component != component.name]
-        tried = (at.get(component.name, 0), *range(ADDRESSES))
-        slots = [slot for slot in tried if not any(_clashes(port, slot, others) for port in wanted)]
-        if obstacle := _obstacle(wanted, slots, lowest, held):
+        candidates = (current_index.get(component.name, 0), *range(MAX_GATEWAY_ADDRESSES))
+        free_indexes = [
+            index for index in candidates if not any(_has_conflict(port, index, others) for port in wanted)
+        ]
+        if obstacle := _obstacle(wanted, free_indexes, lowest_port, foreign_ports):
             notes.append(f"{component.name} is reached directly, not through the gateway: {obstacle}")
             continue
-        found += [port.model_copy(update={"address_index": slots[0]}) for port in wanted]
+        found += [port.model_copy(update={"address_index": free_indexes[0]}) for port in wanted]
     return tuple(found), notes
 
 
-def with_serving(
-    operations: Sequence[Operation], serving: Mapping[str, Serving], actual: Sequence[Instance] = ()
+def add_serve_operations(
+    operations: Sequence[Operation], port_diffs: Mapping[str, GatewayPortsDiff], actual: Sequence[Instance] = ()
 ) -> tuple[Operation, ...]:
-    """The plan with what opens and closes services: a neighbour that starts finds the address open, nothing goes
-    before what stays is led to, and a host port is free before another takes it. `actual`: what is there."""
+    """Add the `serve` operations that open and close gateway listeners to a plan.
+
+    They are ordered so that a starting instance finds its dependencies' addresses open, no instance is removed before
+    the kept ones receive traffic, and a host port is free before its next holder binds it.
+    """
     plan = list(operations)
-    for provider_id, each in sorted(serving.items()):
-        here = [instance for instance in actual if instance.provider_id == provider_id]
-        plan = _Listening(plan, provider_id, each, here).plan()
+    for provider_id, each in sorted(port_diffs.items()):
+        local = [instance for instance in actual if instance.provider_id == provider_id]
+        plan = _ListenerPlanner(plan, provider_id, each, local).plan()
     return tuple(plan)
 
 
-class _Listening:
-    """What the gateway of one provider listens for, change by change, in one order: each says all of it."""
+class _ListenerPlanner:
+    """Plans one provider's `serve` operations. Each carries the full set of listeners, so they form a chain."""
 
-    def __init__(self, plan: list[Operation], provider_id: str, serving: Serving, actual: Sequence[Instance]) -> None:
+    def __init__(
+        self, plan: list[Operation], provider_id: str, port_diff: GatewayPortsDiff, actual: Sequence[Instance]
+    ) -> None:
         self._plan = plan
         self._provider_id = provider_id
-        self._serving = serving
-        self._listens = serving.before
+        self._port_diff = port_diff
+        self._listeners = port_diff.before
         self._last: tuple[str, ...] = ()
-        here = [op for op in plan if op.provider_id == provider_id]
-        self._handover = Handover(serving.before, serving.after, here, actual)
+        local = [op for op in plan if op.provider_id == provider_id]
+        self._handover = PortHandover(port_diff.before, port_diff.after, local, actual)
 
     def plan(self) -> list[Operation]:
         self._open()
-        for deploy in in_turn(self._plan, lambda op: self._is(op, "deploy")):
-            self._yield(deploy)
-        self._pass()
-        self._take()
+        for deploy in filter_in_dependency_order(self._plan, lambda op: self._is_local(op, "deploy")):
+            self._release_to_instance(deploy)
+        self._reassign()
+        self._take_from_instances()
         self._close()
         return self._plan
 
     def _open(self) -> None:
-        first = self._handover.at_first()
-        if set(first) != set(self._listens) or self._serving.admits:
-            opens = self._listen("serve", first, "addresses that stay", admits=self._serving.admits)
-            self._plan = [opens, *self._all_behind(opens, "deploy", "remove")]
+        first = self._handover.initial_listeners()
+        if set(first) != set(self._listeners) or self._port_diff.admits:
+            open_op = self._serve_operation("serve", first, "create routes", admits=self._port_diff.admits)
+            self._plan = [open_op, *self._make_depend_on(open_op, "deploy", "remove")]
 
-    def _yield(self, deploy: Operation) -> None:
-        """Right before it starts."""
-        if places := self._handover.yielded(deploy.id):
-            reason = f"{_ports(places)} passes from the gateway to {deploy.component} itself"
-            at = next(n for n, op in enumerate(self._plan) if op.id == deploy.id)
-            left = self._handover.without(self._listens, places)
-            yields = self._listen("yield", left, reason, deploy.component, after=self._plan[at].after)
-            self._plan[at : at + 1] = [yields, _behind(self._plan[at], yields.id)]
+    def _release_to_instance(self, deploy: Operation) -> None:
+        """Release the gateway's host ports just before the instance that binds them starts."""
+        if host_ports := self._handover.ports_released_for(deploy.id):
+            reason = f"{_describe_ports(host_ports)} moves from the gateway to {deploy.component}"
+            position = next(n for n, op in enumerate(self._plan) if op.id == deploy.id)
+            remaining = self._handover.unpublish(self._listeners, host_ports)
+            release = self._serve_operation(
+                "yield", remaining, reason, deploy.component, after=self._plan[position].after
+            )
+            self._plan[position : position + 1] = [release, _add_dependency(self._plan[position], release.id)]
 
-    def _pass(self) -> None:
-        """When who gets it is there, and before who has had it goes."""
-        if set(passed := self._handover.passed()) == set(self._listens):
+    def _reassign(self) -> None:
+        """Move host ports between components, after the new holder is ready and before the old one is removed."""
+        if set(passed := self._handover.reassigned_listeners()) == set(self._listeners):
             return
-        pairs = self._handover.passed_on()
-        coming = [op.id for op in self._plan if self._is(op, "deploy", "ready") and op.component in pairs]
+        pairs = self._handover.reassignments()
+        deploying = [op.id for op in self._plan if self._is_local(op, "deploy", "ready") and op.component in pairs]
         committed = [op.id for op in self._plan if op.kind == "commit"]
-        passes = self._listen("pass", passed, "host ports lead to others", after=tuple(committed or coming))
-        needed = before(passes, self._plan)
+        reassign = self._serve_operation("pass", passed, "reassign host ports", after=tuple(committed or deploying))
+        needed = transitive_dependencies(reassign, self._plan)
 
-        def waits(op: Operation) -> bool:
-            return self._is(op, "remove") and op.component in {*pairs.values()} and op.id not in needed
+        def must_wait(op: Operation) -> bool:
+            return self._is_local(op, "remove") and op.component in {*pairs.values()} and op.id not in needed
 
-        self._plan = [_behind(op, passes.id) if waits(op) else op for op in self._plan] + [passes]
+        self._plan = [_add_dependency(op, reassign.id) if must_wait(op) else op for op in self._plan] + [reassign]
 
-    def _take(self) -> None:
-        """When who has it has gone."""
-        if set(last := self._handover.at_last()) != set(self._listens):
-            freed = self._handover.freed_by()
-            reason = f"{_ports(freed.values())} passes to the gateway"
-            self._plan.append(self._listen("take", last, reason, after=tuple(sorted(freed))))
+    def _take_from_instances(self) -> None:
+        """Bind host ports at the gateway after the instances that held them are removed."""
+        if set(last := self._handover.final_listeners()) != set(self._listeners):
+            freed = self._handover.awaited_removals()
+            reason = f"{_describe_ports(freed.values())} moves to the gateway"
+            self._plan.append(self._serve_operation("take", last, reason, after=tuple(sorted(freed))))
 
     def _close(self) -> None:
-        if set(self._serving.after) != set(self._listens):
-            after = tuple(op.id for op in self._plan if self._is(op, "serve", "deploy", "ready", "remove"))
+        if set(self._port_diff.after) != set(self._listeners):
+            after = tuple(op.id for op in self._plan if self._is_local(op, "serve", "deploy", "ready", "remove"))
             self._last = ()
-            closes = self._listen("close", self._serving.after, "addresses that nobody has any more", after=after)
-            self._plan = [*self._all_behind(closes, "release"), closes]
+            close_op = self._serve_operation("close", self._port_diff.after, "remove unused routes", after=after)
+            self._plan = [*self._make_depend_on(close_op, "release"), close_op]
 
-    def _listen(
-        self, what: str, serves: tuple[ServedPort, ...], reason: str, component: str = "", **more: tuple[str, ...]
+    def _serve_operation(
+        self, step: str, serves: tuple[ServedPort, ...], reason: str, component: str = "", **fields: tuple[str, ...]
     ) -> Operation:
-        id = ".".join(filter(None, (what, self._provider_id, component)))
-        after = tuple(dict.fromkeys((*self._last, *more.pop("after", ()))))
-        self._listens, self._last = serves, (id,)
+        id = ".".join(filter(None, (step, self._provider_id, component)))
+        after = tuple(dict.fromkeys((*self._last, *fields.pop("after", ()))))
+        self._listeners, self._last = serves, (id,)
         return Operation(
-            id=id, kind="serve", provider_id=self._provider_id, serves=serves, after=after, reason=reason, **more
+            id=id, kind="serve", provider_id=self._provider_id, serves=serves, after=after, reason=reason, **fields
         )
 
-    def _all_behind(self, first: Operation, *kinds: str) -> list[Operation]:
-        return [_behind(op, first.id) if self._is(op, *kinds) else op for op in self._plan]
+    def _make_depend_on(self, first: Operation, *kinds: str) -> list[Operation]:
+        return [_add_dependency(op, first.id) if self._is_local(op, *kinds) else op for op in self._plan]
 
-    def _is(self, operation: Operation, *kinds: str) -> bool:
+    def _is_local(self, operation: Operation, *kinds: str) -> bool:
         return operation.provider_id == self._provider_id and operation.kind in kinds
 
 
-def _served(component: Component, port: Port, host_ports: Mapping[str, int]) -> ServedPort:
+def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, int]) -> ServedPort:
     return ServedPort(
         component=component.name,
         port=port.port,
         protocol=port.protocol,
-        host_port=host_ports.get(port_key(component.name, port.port, port.transport)),
-        health=_health(component, port),
+        host_port=host_ports.get(port_ledger_key(component.name, port.port, port.transport)),
+        health=_health_check_for(component, port),
         limits=component.limits,
         ejection=component.ejection,
         names=component.aliases,
     )
 
 
-def _health(component: Component, port: Port) -> HealthCheck | None:
-    """The component's check, if it asks this port."""
+def _health_check_for(component: Component, port: Port) -> HealthCheck | None:
+    """Return the component's health check if it probes this port."""
     check = component.health
     if check is None or check.type not in ("http", "grpc", "tcp"):
         return None
-    asked = check.port or next((p.port for p in component.ports if p.transport == "tcp"), None)
-    return check if (asked, "tcp") == (port.port, port.transport) else None
+    probed_port = check.port or next((p.port for p in component.ports if p.transport == "tcp"), None)
+    return check if (probed_port, "tcp") == (port.port, port.transport) else None
 
 
-def _obstacle(wanted: Sequence[ServedPort], slots: Sequence[int], lowest: int, held: Collection[Place]) -> str:
-    """Why they can't be served, or nothing."""
-    low = [number for port in wanted for number in (port.port, port.host_port) if number and number < lowest]
+def _obstacle(
+    wanted: Sequence[ServedPort],
+    free_indexes: Sequence[int],
+    lowest_port: int,
+    foreign_ports: Collection[OptionalHostPort],
+) -> str:
+    """Return why the gateway cannot serve these ports, or ""."""
+    low = [number for port in wanted for number in (port.port, port.host_port) if number and number < lowest_port]
     if low:
-        return f"port {low[0]} needs rights that this node does not have"
-    if strange := [port.port for port in wanted if _place(port) in held]:
-        return f"another program on that machine has port {strange[0]} at all addresses"
+        return f"this node lacks the privileges to bind port {low[0]}"
+    if occupied := [port.port for port in wanted if _port_and_transport(port) in foreign_ports]:
+        return f"another process on the host has bound port {occupied[0]} on all addresses"
     ports = ", ".join(str(port.port) for port in wanted)
-    return "" if slots else f"others have port {ports} at each of the {ADDRESSES} addresses that an app may have"
+    return (
+        ""
+        if free_indexes
+        else f"port {ports} is in use on all {MAX_GATEWAY_ADDRESSES} addresses that an application may have"
+    )
 
 
-def _clashes(port: ServedPort, slot: int, others: Sequence[ServedPort]) -> bool:
-    there = (other for other in others if other.address_index == slot and _place(other) == _place(port))
-    return any(not (_tells(other) and _tells(port)) for other in there)
+def _has_conflict(port: ServedPort, index: int, others: Sequence[ServedPort]) -> bool:
+    same_port = (
+        other
+        for other in others
+        if other.address_index == index and _port_and_transport(other) == _port_and_transport(port)
+    )
+    return any(not (_is_host_routed(other) and _is_host_routed(port)) for other in same_port)
 
 
-def _tells(port: ServedPort) -> bool:
-    """Requests say which host they are for, so that several components can have one port: unless it is an address."""
-    return port.protocol in HTTP_PROTOCOLS and not any(map(is_address, port.names))
+def _is_host_routed(port: ServedPort) -> bool:
+    """Check whether the port can be shared by routing on the Host header. An IP address alias prevents that."""
+    return port.protocol in HTTP_PROTOCOLS and not any(map(is_ipv4_address, port.names))
 
 
-def _place(port: ServedPort) -> tuple[int, str]:
+def _port_and_transport(port: ServedPort) -> tuple[int, str]:
     return port.port, port.transport
 
 
-def _ports(places: Iterable[Place]) -> str:
-    return f"host port {', '.join(str(number) for number in sorted({number or 0 for number, _ in places}))}"
+def _describe_ports(host_ports: Iterable[OptionalHostPort]) -> str:
+    return f"host port {', '.join(str(number) for number in sorted({number or 0 for number, _ in host_ports}))}"
 
 
-def _behind(operation: Operation, id: str) -> Operation:
+def _add_dependency(operation: Operation, id: str) -> Operation:
     return operation.model_copy(update={"after": (*operation.after, id)})

@@ -1,4 +1,4 @@
-"""The DAG among components."""
+"""Algorithms on the dependency graph of components."""
 
 from collections.abc import Iterable, Sequence
 from graphlib import CycleError, TopologicalSorter
@@ -7,43 +7,51 @@ from iarnet.errors import DependencyCycle, InvalidInput
 from iarnet.models.edge import Edge
 
 
-def order(names: Iterable[str], edges: Sequence[Edge]) -> list[str]:
-    """Names such that everything stands behind what it needs. Raises `DependencyCycle` naming the circle."""
+def topological_order(names: Iterable[str], edges: Sequence[Edge]) -> list[str]:
+    """Return the component names with dependencies first.
+
+    Raises:
+        DependencyCycle: The edges form a cycle.
+    """
     sorter: TopologicalSorter[str] = TopologicalSorter(dict.fromkeys(names, ()))
     for edge in edges:
         sorter.add(edge.from_, edge.to)
     try:
         return list(sorter.static_order())
     except CycleError as error:
-        circle = " → ".join(reversed(error.args[1]))
+        cycle = " → ".join(reversed(error.args[1]))
         raise DependencyCycle(
-            f"These components need each other in a circle: {circle}.",
-            where=circle,
-            hint="Remove one of the needs, or declare it without a condition in iarnet.yaml.",
+            f"Dependency cycle: {cycle}.",
+            where=cycle,
+            hint="Remove one of the dependencies, or declare it without a condition in iarnet.yaml.",
         ) from error
 
 
-def closure(wanted: Sequence[str], names: Iterable[str], edges: Sequence[Edge]) -> set[str]:
-    """`wanted` and everything that they need. Raises `InvalidInput` for a name that does not exist."""
+def dependency_closure(roots: Sequence[str], names: Iterable[str], edges: Sequence[Edge]) -> set[str]:
+    """Return `roots` and all their transitive dependencies.
+
+    Raises:
+        InvalidInput: A root is not among `names`.
+    """
     known = set(names)
-    if unknown := sorted(set(wanted) - known):
+    if unknown := sorted(set(roots) - known):
         raise InvalidInput(
-            f"There is no component {', '.join(unknown)}.",
+            f"Unknown component: {', '.join(unknown)}.",
             where=", ".join(unknown),
-            hint=f"The components are {', '.join(sorted(known))}.",
+            hint=f"Available components: {', '.join(sorted(known))}.",
         )
     found: set[str] = set()
-    left = list(wanted)
-    while left:
-        name = left.pop()
+    stack = list(roots)
+    while stack:
+        name = stack.pop()
         if name not in found:
             found.add(name)
-            left += [edge.to for edge in edges if edge.from_ == name]
+            stack += [edge.to for edge in edges if edge.from_ == name]
     return found
 
 
-def groups(names: Iterable[str], edges: Sequence[Edge]) -> list[set[str]]:
-    """Components that reach each other over edges, in any direction."""
+def connected_groups(names: Iterable[str], edges: Sequence[Edge]) -> list[set[str]]:
+    """Partition the components into connected groups, ignoring the direction of edges."""
     parent = {name: name for name in names}
 
     def root(name: str) -> str:

@@ -1,4 +1,4 @@
-"""What undoing a change would leave. Pure."""
+"""Effects of a plan that a rollback cannot revert."""
 
 from collections.abc import Collection, Iterable, Sequence
 
@@ -6,38 +6,48 @@ from iarnet.models.instance import Instance
 from iarnet.models.plan import IrreversibleEffect, Operation
 
 
-def lasting(
-    operations: Iterable[Operation], actual: Sequence[Instance], back: Collection[str]
+def find_irreversible_effects(
+    operations: Iterable[Operation], actual: Sequence[Instance], restorable: Collection[str]
 ) -> tuple[IrreversibleEffect, ...]:
-    """One entry for each effect that no plan takes back. `back`: the components of the revision to go back to."""
-    there = {(i.name, i.provider_id): i for i in actual}
+    """Return the effects of `operations` that no plan can revert.
+
+    `restorable` names the components of the revision that a rollback would restore.
+    """
+    existing = {(i.name, i.provider_id): i for i in actual}
     return tuple(
-        IrreversibleEffect(operation=op.id, component=op.component, description=what)
+        IrreversibleEffect(operation=op.id, component=op.component, description=description)
         for op in operations
-        for what in _left(op, there.get((op.instance, op.provider_id)), back)
+        for description in _describe_effects(op, existing.get((op.instance, op.provider_id)), restorable)
     )
 
 
-def stranded(actual: Sequence[Instance], unreachable: Collection[str]) -> tuple[IrreversibleEffect, ...]:
-    """What can't be taken away now."""
+def find_stranded_instances(
+    actual: Sequence[Instance], unreachable: Collection[str]
+) -> tuple[IrreversibleEffect, ...]:
+    """Return an effect for each instance that cannot be removed now because its provider is unreachable."""
     return tuple(
         IrreversibleEffect(
-            component=i.component, description=f"{i.name} on {i.provider_id}, until that can be reached again"
+            component=i.component, description=f"{i.name} on {i.provider_id} (until the provider is reachable again)"
         )
         for i in actual
         if i.provider_id in unreachable
     )
 
 
-def _left(operation: Operation, instance: Instance | None, back: Collection[str]) -> Iterable[str]:
+def _describe_effects(operation: Operation, instance: Instance | None, restorable: Collection[str]) -> Iterable[str]:
     spec = operation.spec
     if operation.kind == "deploy" and spec:
         if spec.kind == "job":
-            yield f"what the job {spec.component} may have done"
-        for written in (volume.name for volume in spec.volumes if not volume.read_only):
-            yield f"what {spec.component} may have written to its volume {written}"
-    if operation.kind == "remove" and instance and instance.state == "running" and instance.component not in back:
-        yield f"the end of {instance.name}: no revision to go back to has {instance.component}"
+            yield f"any side effects of job {spec.component}"
+        for writable in (volume.name for volume in spec.volumes if not volume.read_only):
+            yield f"any writes by {spec.component} to volume {writable}"
+    if (
+        operation.kind == "remove"
+        and instance
+        and instance.state == "running"
+        and instance.component not in restorable
+    ):
+        yield f"the removal of {instance.name} (no previous revision contains {instance.component})"
     if operation.kind == "release":
         for volume in operation.volumes:
-            yield f"the loss of the data in {volume}"
+            yield f"the deletion of volume {volume}"

@@ -1,4 +1,4 @@
-"""The revision of a deployment of some components: whoever goes to it later brings no more than that did. Pure."""
+"""Revisions for deployments of selected components. Restoring one later deploys no more than the original did."""
 
 from collections.abc import Collection, Sequence
 
@@ -7,53 +7,66 @@ from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.workflow_io import ChangeRequest
 
-_SIZE = ("replicas", "cpu", "memory", "storage", "gpu")
+_SCALING_FIELDS = ("replicas", "cpu", "memory", "storage", "gpu")
 
 
-def partial(new: Revision, released: Collection[str], old: Revision) -> Revision:
-    """`new` for the `released` components, which need no others. The rest is as in `old`; what that has not is only
-    named as left out. Raises `InvalidInput` when that would give some data a second writer."""
-    stay = {c.name: c for c in old.components if c.name not in released}
-    for heir in (c for c in new.components if c.name in released):
-        _refuse_heir(new.app, heir, [c for c in stay.values() if not new.component(c.name)])
-    named = {c.name: c for c in new.components} | stay
-    there = {name: c for name, c in named.items() if name in released or name in stay}
-    edges = (*(e for e in new.edges if e.from_ in released), *(e for e in old.edges if e.from_ in stay))
+def build_partial_revision(new: Revision, selected: Collection[str], old: Revision) -> Revision:
+    """Return a revision with the `selected` components from `new` and all others from `old`.
+
+    `selected` must include its own dependencies. An unselected component that `old` lacks is only listed as skipped.
+
+    Raises:
+        InvalidInput: A volume would get a second writer.
+    """
+    unchanged = {c.name: c for c in old.components if c.name not in selected}
+    for component in (c for c in new.components if c.name in selected):
+        _check_volume_takeover(new.app, component, [c for c in unchanged.values() if not new.get_component(c.name)])
+    all_components = {c.name: c for c in new.components} | unchanged
+    included = {name: c for name, c in all_components.items() if name in selected or name in unchanged}
+    edges = (*(e for e in new.edges if e.from_ in selected), *(e for e in old.edges if e.from_ in unchanged))
     return new.model_copy(
         update={
-            "components": tuple(there.values()),
-            "edges": tuple(edge for edge in edges if edge.to in there),
-            "images": {name: (old if name in stay else new).images[name] for name in there},
+            "components": tuple(included.values()),
+            "edges": tuple(edge for edge in edges if edge.to in included),
+            "images": {name: (old if name in unchanged else new).images[name] for name in included},
             "skipped_components": {
-                name: old.tree_of(name) if name in stay else "" for name in named if name not in released
+                name: old.get_tree(name) if name in unchanged else ""
+                for name in all_components
+                if name not in selected
             },
         }
     )
 
 
-def refuse_all_but_size(old: Revision, request: ChangeRequest) -> None:
-    """Of what was left out only what came of its code and settings is known. Raises `InvalidInput`."""
+def validate_skipped_overrides(old: Revision, request: ChangeRequest) -> None:
+    """Allow only replica and resource overrides for components that were skipped in `old`.
+
+    Other overrides cannot be applied, because only the resulting component is stored, not its inputs.
+
+    Raises:
+        InvalidInput: The request has another override for a skipped component.
+    """
     for key, value in (request.settings | request.secrets).items():
         name, _, field = key.partition(".")
-        if name in old.skipped_components and not (value and field in _SIZE and old.component(name)):
+        if name in old.skipped_components and not (value and field in _SCALING_FIELDS and old.get_component(name)):
             raise InvalidInput(
-                f"{key} can't change by itself: {name} was left out of the last deployment.",
+                f"{key} cannot be changed on its own: {name} was skipped in the last deployment.",
                 component=name,
                 where=key,
-                hint=f"Give it to `iarnet deploy {old.app} --component {name}`, which brings its newest code, too.",
+                hint=f"Pass it to `iarnet deploy {old.app} --component {name}`, which also deploys its latest code.",
             )
 
 
-def _refuse_heir(app: str, heir: Component, gone: Sequence[Component]) -> None:
-    for former in gone:
-        if _data(former) & _data(heir):
+def _check_volume_takeover(app: str, component: Component, dropped: Sequence[Component]) -> None:
+    for previous in dropped:
+        if _writable_volumes(previous) & _writable_volumes(component):
             raise InvalidInput(
-                f"{heir.name} takes over the data of {former.name}, which would go on running.",
-                component=heir.name,
-                where=heir.name,
-                hint=f"Deploy all of it: `iarnet deploy {app}`.",
+                f"{component.name} would take over the volume of {previous.name}, which would keep running.",
+                component=component.name,
+                where=component.name,
+                hint=f"Deploy all components: `iarnet deploy {app}`.",
             )
 
 
-def _data(component: Component) -> set[tuple[str, str]]:
+def _writable_volumes(component: Component) -> set[tuple[str, str]]:
     return {(v.owner_component or component.name, v.name) for v in component.volumes if not v.read_only}

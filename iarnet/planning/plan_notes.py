@@ -1,4 +1,4 @@
-"""What whoever reads a plan should know of it besides its operations. Pure."""
+"""Notes that are shown to the user along with a plan's operations."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
@@ -7,44 +7,57 @@ from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
 
 
-def observed(settings: Mapping[str, str]) -> list[str]:
-    return [f"{key} is {value}, as its start has shown" for key, value in sorted(settings.items())]
+def observed_value_notes(observed_values: Mapping[str, str]) -> list[str]:
+    """Return a note for each value that was detected at startup, such as the actual port."""
+    return [f"{key} is {value}, as detected at startup" for key, value in sorted(observed_values.items())]
 
 
-def postponed(revision: int, settings: Collection[str]) -> list[str]:
-    return [f"until the next deployment as in r{revision}: {', '.join(settings)}"] if settings else []
+def deferred_override_notes(revision: int, keys: Collection[str]) -> list[str]:
+    """Return a note naming the overrides that a rollback to `revision` reverts until the next deployment."""
+    return (
+        [f"rolled back to the overrides of r{revision}; the next deployment reapplies: {', '.join(keys)}"]
+        if keys
+        else []
+    )
 
 
-def powerful(components: Iterable[Component]) -> list[str]:
+def privilege_notes(components: Iterable[Component]) -> list[str]:
+    """Return a note for each component that runs with elevated Linux capabilities."""
     return [
-        f"{c.name} runs with {', '.join(c.powers)}, as {c.name}.capabilities says" for c in components if c.powers
+        f"{c.name} runs with {', '.join(c.privileged_capabilities)}, granted by {c.name}.capabilities"
+        for c in components
+        if c.privileged_capabilities
     ]
 
 
-def stop_first(operations: Sequence[Operation]) -> list[str]:
-    """What can't run beside its predecessor."""
+def downtime_notes(operations: Sequence[Operation]) -> list[str]:
+    """Return a note for each instance that can start only after an old one has stopped."""
     removed = {op.id: op for op in operations if op.kind == "remove"}
     return [
-        f"{op.component}: {_old(op, removed)} stops before the new one starts, because the two can't run side by side"
+        (
+            f"{op.component}: {_describe_old_instance(op, removed)} stops before the new one starts, "
+            "because they cannot run at the same time"
+        )
         for op in operations
         if op.kind == "deploy" and not removed.keys().isdisjoint(op.after)
     ]
 
 
-def handed_over(operations: Iterable[Operation]) -> list[str]:
-    """Where there is a gap although two could run side by side."""
+def port_handover_notes(operations: Iterable[Operation]) -> list[str]:
+    """Return a note for each host port that is briefly closed while it moves to or from the gateway."""
     gaps = (op for op in operations if op.kind == "serve" and op.id.partition(".")[0] in ("yield", "take"))
-    return [f"{op.reason}: between the two nobody answers there" for op in gaps]
+    return [f"{op.reason}: the port is briefly unavailable" for op in gaps]
 
 
-def left_behind(actual: Iterable[Instance], unreachable: Collection[str]) -> list[str]:
+def stranded_instance_notes(actual: Iterable[Instance], unreachable: Collection[str]) -> list[str]:
+    """Return a note for each instance that cannot be removed because its provider is unreachable."""
     return [
-        f"{i.name} stays on {i.provider_id}, which can't be reached; it is removed when that comes back"
+        f"{i.name} remains on unreachable provider {i.provider_id}; it is removed when the provider is back"
         for i in actual
         if i.provider_id in unreachable
     ]
 
 
-def _old(operation: Operation, removed: Mapping[str, Operation]) -> str:
+def _describe_old_instance(operation: Operation, removed: Mapping[str, Operation]) -> str:
     others = {removed[id].component for id in operation.after if id in removed} - {operation.component}
     return f"the old instance of {', '.join(sorted(others))}" if others else "the old instance"

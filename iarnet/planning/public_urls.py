@@ -1,5 +1,7 @@
-"""The address under which people reach a program, where a setting tells it (`APP_URL`, `SITE_ROOT`): it makes its
-links with that. A repository can only say what it is on its author's machine."""
+"""Rewriting of environment variables that hold a component's own public URL, such as `APP_URL` or `SITE_ROOT`.
+
+Applications build links from these variables, but a repository only has their localhost values for development.
+"""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -7,36 +9,43 @@ from collections.abc import Mapping, Sequence
 from iarnet.models.component import Component, EnvVar
 from iarnet.models.domains import Domain
 
-TOLD = re.compile(
+PUBLIC_URL_VARIABLE = re.compile(
     r"(?:[A-Z0-9]{1,40}_){0,4}(?:APP|BASE|EXTERNAL|NEXTAUTH|PUBLIC|ROOT|SITE|WEB|WEBAPP|WEBSITE)_?(?:ADDRESS|ORIGIN|ROOT|URL)"
 )
-AT_HOME = re.compile(r"https?://(?:localhost|127\.0\.0\.1)(?::(\d{1,5}))?(?=/|$)")
+LOCALHOST_URL_PREFIX = re.compile(r"https?://(?:localhost|127\.0\.0\.1)(?::(\d{1,5}))?(?=/|$)")
 
 
-def told(component: Component, host_ports: Mapping[int, int], names: Mapping[int, str]) -> tuple[EnvVar, ...]:
-    """The settings. Of its ports, `host_ports` says where each is published, and `names` the address that it has
-    besides, which counts more."""
+def rewrite_public_urls(
+    component: Component, host_ports: Mapping[int, int], domain_urls: Mapping[int, str]
+) -> tuple[EnvVar, ...]:
+    """Return the component's environment with localhost public URLs replaced by its real addresses.
+
+    `host_ports` maps a container port to its host port. `domain_urls` maps it to an HTTPS URL, which takes
+    precedence.
+    """
     ports = {number: port.port for port in component.ports for number in (port.port, port.host_port) if number}
-    addresses = {port: f"http://localhost:{number}" for port, number in host_ports.items()} | dict(names)
+    addresses = {port: f"http://localhost:{number}" for port, number in host_ports.items()} | dict(domain_urls)
     first = next((port.port for port in component.ports if port.port in addresses), 0)
 
-    def here(variable: EnvVar) -> EnvVar:
-        found = AT_HOME.match(variable.value or "") if TOLD.fullmatch(variable.name) else None
+    def rewrite(variable: EnvVar) -> EnvVar:
+        found = (
+            LOCALHOST_URL_PREFIX.match(variable.value or "") if PUBLIC_URL_VARIABLE.fullmatch(variable.name) else None
+        )
         port = ports.get(int(found[1]), 0) if found and found[1] else first
         if not found or port not in addresses:
             return variable
         return variable.model_copy(update={"value": addresses[port] + (variable.value or "")[found.end() :]})
 
-    return tuple(here(variable) for variable in component.env)
+    return tuple(rewrite(variable) for variable in component.env)
 
 
-def named(component: Component, domains: Sequence[Domain], https_port: int) -> dict[int, str]:
-    """Of each of its ports the address under the first name that people reach by HTTPS."""
+def https_urls_by_port(component: Component, domains: Sequence[Domain], https_port: int) -> dict[int, str]:
+    """Map each of the component's ports to the URL of its first HTTPS domain, ignoring wildcards and redirects."""
     found: dict[int, str] = {}
     for domain in domains:
         own = domain.component == component.name and not domain.redirect_to
         if own and "*" not in domain.host and domain.certificate != "none":
             port = "" if https_port == 443 else f":{https_port}"
-            usual = component.ports[0].port if component.ports else 0
-            found.setdefault(domain.port or usual, f"https://{domain.host}{port}")
+            default_port = component.ports[0].port if component.ports else 0
+            found.setdefault(domain.port or default_port, f"https://{domain.host}{port}")
     return found

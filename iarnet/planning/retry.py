@@ -1,29 +1,34 @@
-"""What it means to try a change again. Pure."""
+"""Construction of the request that retries an earlier change."""
 
 from iarnet.models.workflow_io import ChangeRequest
 
 
-def remembered(request: ChangeRequest) -> ChangeRequest:
-    """What is needed of it later. An old revision does not know its settings; the newest state has them, unless they
-    were refused or cancelled."""
+def trim_request_for_retry(request: ChangeRequest) -> ChangeRequest:
+    """Return the part of a request that is stored for a later retry.
+
+    Overrides are kept only if the request targets an existing revision, which does not record them. Otherwise they
+    are saved with the application, unless they were rejected or the change was cancelled.
+    """
     return request if request.revision else request.model_copy(update={"settings": {}, "secrets": {}})
 
 
-def again(before: ChangeRequest, now: ChangeRequest) -> ChangeRequest:
-    """`now`, a retry or a fork, with what it leaves open as is `remembered` of the change `before`: the revision, the
-    components, what happens on failure. A component of which something is set is no longer left out."""
-    given = {*now.settings, *now.secrets}
-    named = sorted({key.partition(".")[0] for key in given})
+def build_retry_request(previous: ChangeRequest, retry: ChangeRequest) -> ChangeRequest:
+    """Return `retry` completed with the revision, components, overrides and failure policy of `previous`.
 
-    def carried(old: dict[str, str], new: dict[str, str]) -> dict[str, str]:
-        return {k: v for k, v in old.items() if k not in given} | new
+    A component for which the retry sets an override is added to the selected components.
+    """
+    overridden = {*retry.settings, *retry.secrets}
+    components = sorted({key.partition(".")[0] for key in overridden})
 
-    return now.model_copy(
+    def merge(old: dict[str, str], new: dict[str, str]) -> dict[str, str]:
+        return {k: v for k, v in old.items() if k not in overridden} | new
+
+    return retry.model_copy(
         update={
-            "revision": before.revision,
-            "components": tuple(dict.fromkeys((*before.components, *named))) if before.components else (),
-            "settings": carried(before.settings, now.settings),
-            "secrets": carried(before.secrets, now.secrets),
-            "on_failure": before.on_failure if now.on_failure == "auto" else now.on_failure,
+            "revision": previous.revision,
+            "components": tuple(dict.fromkeys((*previous.components, *components))) if previous.components else (),
+            "settings": merge(previous.settings, retry.settings),
+            "secrets": merge(previous.secrets, retry.secrets),
+            "on_failure": previous.on_failure if retry.on_failure == "auto" else retry.on_failure,
         }
     )

@@ -1,80 +1,93 @@
-"""Where users' routes lead while not all is there that they name. Pure."""
+"""Resolution of user-defined routes against the backends that are currently available."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from iarnet.models.traffic import HTTP_PROTOCOLS, Backend, Endpoint, Route, ServedPort
+from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, RouteBackend, ServedPort
 
-Served = TypeVar("Served", bound=ServedPort)
+ServedPortT = TypeVar("ServedPortT", bound=ServedPort)
 
 
 @dataclass(frozen=True)
-class Lead(Generic[Served]):
-    """A route as it can be now. `notes` say what of it is left out, and why.
+class ResolvedRoute(Generic[ServedPortT]):
+    """A route with its backends resolved to services.
 
-    `at`: what it is a route of, None when that is not served. `to`: who takes its requests; with nobody they go as if
-    there were no such route. `leaving`: backends that get nothing new, whose instances are still there.
+    Attributes:
+        route: The route as the user defined it.
+        service: The service whose requests the route matches, or None if it is not served.
+        backends: The backends that receive requests. If empty, requests are handled as if the route did not exist.
+        draining: Backends that get no new requests but still have instances.
+        mirror: The service that receives a copy of each request.
+        notes: Which parts of the route are inactive, and why.
     """
 
     route: Route
-    at: Served | None
-    to: tuple[tuple[Served, Backend], ...] = ()
-    leaving: tuple[tuple[Served, Backend], ...] = ()
-    mirror: Served | None = None
+    service: ServedPortT | None
+    backends: tuple[tuple[ServedPortT, RouteBackend], ...] = ()
+    draining: tuple[tuple[ServedPortT, RouteBackend], ...] = ()
+    mirror: ServedPortT | None = None
     notes: tuple[str, ...] = ()
 
 
-class Leading(Generic[Served]):
-    """Of one app on one provider. Without `endpoints` everything that is served counts as running."""
+class RouteResolver(Generic[ServedPortT]):
+    """Resolves the routes of one application on one provider. Without `endpoints`, all services count as running."""
 
-    def __init__(self, services: Iterable[Served], endpoints: Iterable[Endpoint] | None = None) -> None:
-        self._services: dict[str, list[Served]] = defaultdict(list)
+    def __init__(self, services: Iterable[ServedPortT], endpoints: Iterable[Endpoint] | None = None) -> None:
+        self._services: dict[str, list[ServedPortT]] = defaultdict(list)
         for service in sorted(services, key=lambda s: s.port):
             if service.protocol in HTTP_PROTOCOLS:
                 self._services[service.component].append(service)
-        self._checked = endpoints is not None
-        there = list(endpoints or ())
-        self._there = {(e.component, e.revision) for e in there if e.revision}
-        self._running = {(e.component, e.revision) for e in there if e.state == "active"}
-        # What has died or makes room comes back to its component, but maybe not as the same revision.
-        self._staying = {e.component for e in there if e.state != "draining"}
+        self._has_endpoints = endpoints is not None
+        known = list(endpoints or ())
+        self._existing = {(e.component, e.revision) for e in known if e.revision}
+        self._running = {(e.component, e.revision) for e in known if e.state == "active"}
+        # A suspended or held instance returns to its component, but possibly as another revision.
+        self._staying = {e.component for e in known if e.state != "draining"}
 
-    def lead(self, route: Route) -> Lead[Served]:
-        """Requests must reach somebody: a share that nobody takes goes to the others."""
-        if (at := self._service(route.component, route.port)) is None:
-            return Lead(route, None, notes=(f"{_name(route)} is not served with HTTP: nothing comes this way",))
-        named = [(self._service(b.component, b.port), b) for b in route.to]
-        taking = [(service, b) for service, b in named if service and self._runs(b, route)]
-        gone = [both for both in named if both not in taking]
-        to = tuple(taking) if any(b.weight for _, b in taking) else ()
-        leaving = tuple((service, b) for service, b in gone if service and (b.component, b.revision) in self._there)
-        mirror = self._service(route.mirror, 0) if route.mirror else None
-        notes = _missing(route, [b for _, b in gone if b.weight], to)
+    def resolve(self, route: Route) -> ResolvedRoute[ServedPortT]:
+        """Resolve a route. The weight of an unavailable backend goes to the remaining ones."""
+        if (matched := self._find_service(route.component, route.port)) is None:
+            return ResolvedRoute(
+                route, None, notes=(f"{_format_target(route)} does not serve HTTP: the route is inactive",)
+            )
+        resolved = [(self._find_service(b.component, b.port), b) for b in route.to]
+        available = [(service, b) for service, b in resolved if service and self._is_available(b, route)]
+        unavailable = [both for both in resolved if both not in available]
+        backends = tuple(available) if any(b.weight for _, b in available) else ()
+        draining = tuple(
+            (service, b) for service, b in unavailable if service and (b.component, b.revision) in self._existing
+        )
+        mirror = self._find_service(route.mirror, 0) if route.mirror else None
+        notes = _unavailable_notes(route, [b for _, b in unavailable if b.weight], backends)
         if route.mirror and mirror is None:
-            notes.append(f"{route.mirror} is not served with HTTP: it gets no copies")
-        return Lead(route, at, to, leaving, mirror, tuple(notes))
+            notes.append(f"{route.mirror} does not serve HTTP: requests are not mirrored")
+        return ResolvedRoute(route, matched, backends, draining, mirror, tuple(notes))
 
-    def _service(self, component: str, port: int) -> Served | None:
-        """For port 0 the one with the lowest."""
+    def _find_service(self, component: str, port: int) -> ServedPortT | None:
+        """Find a component's HTTP service. Port 0 selects the one with the lowest port."""
         return next((s for s in self._services.get(component, ()) if port in (0, s.port)), None)
 
-    def _runs(self, backend: Backend, route: Route) -> bool:
-        if not self._checked:
+    def _is_available(self, backend: RouteBackend, route: Route) -> bool:
+        if not self._has_endpoints:
             return True
         if backend.revision is not None:
             return (backend.component, backend.revision) in self._running
         return backend.component in self._staying or backend.component == route.component
 
 
-def _missing(route: Route, gone: Iterable[Backend], others: Sequence[object]) -> list[str]:
-    then = "the others take its share" if others else f"requests go to {route.component}, as if there were no route"
+def _unavailable_notes(route: Route, unavailable: Iterable[RouteBackend], others: Sequence[object]) -> list[str]:
+    fallback = (
+        "its share goes to the other backends"
+        if others
+        else f"requests go to {route.component}, as if the route did not exist"
+    )
     if not any(backend.weight for backend in route.to):
-        return [f"every weight is 0: {then}"]
-    return [f"nobody takes HTTP requests to {_name(b)}: {then}" for b in gone]
+        return [f"every weight is 0: {fallback}"]
+    return [f"no HTTP backend is available for {_format_target(b)}: {fallback}" for b in unavailable]
 
 
-def _name(what: Route | Backend) -> str:
-    revision = f"@r{what.revision}" if isinstance(what, Backend) and what.revision else ""
-    return what.component + (f":{what.port}" if what.port else "") + revision
+def _format_target(target: Route | RouteBackend) -> str:
+    revision = f"@r{target.revision}" if isinstance(target, RouteBackend) and target.revision else ""
+    return target.component + (f":{target.port}" if target.port else "") + revision

@@ -1,4 +1,4 @@
-"""Recorded runs: one file each, `{type}-{case}.json.gz`, without anything of the machine they were recorded on."""
+"""Recorded workflow histories, one `{type}-{case}.json.gz` each, scrubbed of data about the recording machine."""
 
 import gzip
 import json
@@ -14,66 +14,69 @@ from temporalio.api.failure.v1 import Failure
 from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import WorkflowHistory
 
-FOLDER = Path(__file__).parent / "histories"
-# What is a place on a machine, and neither inside a container nor invented.
-PLACES = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
+HISTORY_DIR = Path(__file__).parent / "histories"
+# Host paths, as opposed to paths inside a container and placeholders.
+HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
 
 
-def load(path: Path) -> WorkflowHistory:
+def load_history(path: Path) -> WorkflowHistory:
     text = gzip.decompress(path.read_bytes()).decode()
     return WorkflowHistory.from_json(json.loads(text)["id"], json.loads(text)["history"])
 
 
-def save(name: str, history: WorkflowHistory, neutral: Mapping[str, str]) -> None:
-    """With every key of `neutral` replaced by its value. Raises `ValueError` when a place of this machine is left."""
+def save_history(name: str, history: WorkflowHistory, replacements: Mapping[str, str]) -> None:
+    """Save the history with each key of `replacements` replaced by its value.
+
+    Raises `ValueError` if a host path remains.
+    """
     for event in history.events:
-        _scrub(event, neutral)
-    if found := PLACES.search(words(history)):
+        _scrub(event, replacements)
+    if found := HOST_PATHS.search(history_text(history)):
         raise ValueError(
             f"{name} holds a path of this machine: {found.string[found.start() - 40 : found.end() + 40]}"
         )
     document = {"id": history.workflow_id, "history": history.to_json_dict()}
-    FOLDER.mkdir(exist_ok=True)
-    # Without a time in the header the same run gives the same file.
+    HISTORY_DIR.mkdir(exist_ok=True)
+    # A fixed timestamp in the gzip header makes the file reproducible.
     packed = gzip.compress(json.dumps(document, sort_keys=True, separators=(",", ":")).encode(), mtime=0)
-    (FOLDER / f"{name}.json.gz").write_bytes(packed)
+    (HISTORY_DIR / f"{name}.json.gz").write_bytes(packed)
 
 
-def of_tomorrow(history: WorkflowHistory) -> WorkflowHistory:
-    """As if workers of a newer version, whose values have a field more, had taken part in it."""
-    for payload in (payload for event in history.events if not _asks(event) for payload in _payloads(event)):
+def with_unknown_fields(history: WorkflowHistory) -> WorkflowHistory:
+    """Add an unknown field to the payloads, as if workers of a newer version had taken part in the run."""
+    for payload in (payload for event in history.events if not _is_user_input(event) for payload in _payloads(event)):
         if payload.data.startswith(b'{"'):
-            payload.data = b'{"of_tomorrow":1,' + payload.data[1:]
+            payload.data = b'{"future_field":1,' + payload.data[1:]
     return history
 
 
-def _asks(event: HistoryEvent) -> bool:
-    """For something, as a person may do. A watch begins with what it knew before."""
-    begun = event.workflow_execution_started_event_attributes.workflow_type.name
+def _is_user_input(event: HistoryEvent) -> bool:
+    """Check whether the event carries user input. A watch's start event carries its saved state instead."""
+    workflow_type = event.workflow_execution_started_event_attributes.workflow_type.name
     return (
-        bool(begun and not begun.endswith("Watch"))
+        bool(workflow_type and not workflow_type.endswith("Watch"))
         or event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
     )
 
 
-def words(history: WorkflowHistory) -> str:
-    """All text in it, payloads decoded."""
+def history_text(history: WorkflowHistory) -> str:
+    """Return all text in the history, with payloads decoded."""
     return "\n".join(text for event in history.events for text in _texts(event))
 
 
-def _scrub(message: Message, neutral: Mapping[str, str]) -> None:
+def _scrub(message: Message, replacements: Mapping[str, str]) -> None:
     if isinstance(message, Failure):
         message.stack_trace = ""
     for field, value in message.ListFields():
         if isinstance(value, str | bytes):
-            setattr(message, field.name, _replaced(value, neutral))
+            setattr(message, field.name, _replace_all(value, replacements))
         else:
             for part in _messages(value):
-                _scrub(part, neutral)
+                _scrub(part, replacements)
 
 
-def _replaced(value: str | bytes, neutral: Mapping[str, str]) -> str | bytes:
-    for old, new in neutral.items():
+def _replace_all(value: str | bytes, replacements: Mapping[str, str]) -> str | bytes:
+    for old, new in replacements.items():
         value = value.replace(old, new) if isinstance(value, str) else value.replace(old.encode(), new.encode())
     return value
 
@@ -94,7 +97,7 @@ def _texts(message: Message) -> list[str]:
 
 
 def _messages(value: Any) -> list[Message]:
-    """The messages in a field: one, a list of them, or the values of a map."""
+    """Return the messages in a field, which may be singular, repeated or a map."""
     if isinstance(value, Message):
         return [value]
     if isinstance(value, Mapping):

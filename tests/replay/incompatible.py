@@ -1,21 +1,22 @@
-"""What a careless change of a workflow looks like: it plans before it has brought the code."""
+"""A deliberately incompatible version of `DeployApp`, which plans before it imports the source."""
 
 from temporalio import workflow
 
-from iarnet.models.workflow_io import ChangeRequest, ChangeResult, Deployment, Progress
-from workflows.change.saga import Change
-from workflows.runtime.interceptor import one_input
+from iarnet.models.deployment import Deployment, DeploymentProgress
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult
+from workflows.change.saga import ChangeSaga
+from workflows.runtime.interceptor import single_input_init
 
 
-class PlansFirst(Change):
-    async def _bring_code(self, deployment: Deployment) -> None:
+class PlansFirst(ChangeSaga):
+    async def _import_and_analyze(self, deployment: Deployment) -> None:
         await self._prepare(deployment, self._request, self._kind)
-        await super()._bring_code(deployment)
+        await super()._import_and_analyze(deployment)
 
 
 @workflow.defn
 class DeployApp:
-    @one_input
+    @single_input_init
     def __init__(self, request: ChangeRequest) -> None:
         self._change = PlansFirst("deploy", request)
 
@@ -24,5 +25,5 @@ class DeployApp:
         return await self._change.run()
 
     @workflow.query
-    def progress(self) -> Progress:
-        return self._change.story.progress
+    def progress(self) -> DeploymentProgress:
+        return self._change.tracker.progress

@@ -1,7 +1,7 @@
-"""`python -m tests.replay.record`: record all histories anew, from real runs on a node and a Docker engine.
+"""Record all histories again from real runs on a node and a Docker engine: `python -m tests.replay.record`.
 
-Needed when a workflow takes other decisions than before. Where runs of the old kind may still be under way, the old
-history stays, under another name, and the workflow uses `workflow.patched`.
+This is needed when a workflow's commands change. If runs of the old version may still be open, keep the old history
+under another name and use `workflow.patched` in the workflow.
 """
 
 import asyncio
@@ -15,17 +15,17 @@ from typing import Any
 import docker
 from temporalio.client import Client, WorkflowFailureError
 
-from activities.options import QUEUE
-from iarnet.planning.batches import MANY
+from activities.options import SHARED_TASK_QUEUE
+from iarnet.planning.batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import NodeProcess, node, until
+from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
-from tests.replay.histories import save
-from workers.converter import CONVERTER
+from tests.replay.histories import save_history
+from workers.converter import DATA_CONVERTER
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"
-SILENT = "sleep 3600"
+NEVER_READY = "sleep 3600"
 PORTS = {"IARNET_GATEWAY__HTTP_PORT": "18080", "IARNET_GATEWAY__HTTPS_PORT": "18443"}
 APP = """
 components:
@@ -44,49 +44,51 @@ components:
 
 @dataclass(frozen=True)
 class Recorder:
-    """`neutral`: what is of this machine -> what stands for it in a history."""
+    """Runs workflows and saves their histories. `replacements` maps machine-specific strings to placeholders."""
 
     running: NodeProcess
     client: Client
     source: Repository
-    neutral: dict[str, str]
+    replacements: dict[str, str]
 
     async def run(self, name: str, kind: str, workflow_id: str, value: Any, cancel_at: str = "") -> None:
-        """A run to its end, whatever that is; cancelled when the component `cancel_at` starts."""
-        handle = await self.client.start_workflow(kind, value, id=workflow_id, task_queue=QUEUE)
+        """Run a workflow to its end, successful or not. Cancel it when the component `cancel_at` starts."""
+        handle = await self.client.start_workflow(kind, value, id=workflow_id, task_queue=SHARED_TASK_QUEUE)
         if cancel_at:
-            await asyncio.to_thread(until, lambda: self._starts(workflow_id, cancel_at), f"{cancel_at} starts")
+            await asyncio.to_thread(until, lambda: self._is_starting(workflow_id, cancel_at), f"{cancel_at} starts")
             await handle.cancel()
         try:
             await handle.result()
-            print(f"{name}: well")
+            print(f"{name}: succeeded")
         except WorkflowFailureError as error:
             print(f"{name}: {error.cause}")
-        await self.keep(name, workflow_id, handle.result_run_id)
+        await self.save_run(name, workflow_id, handle.result_run_id)
 
-    async def keep(self, name: str, workflow_id: str, run_id: str | None = None) -> None:
+    async def save_run(self, name: str, workflow_id: str, run_id: str | None = None) -> None:
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
-        save(name, await handle.fetch_history(), self.neutral)
+        save_history(name, await handle.fetch_history(), self.replacements)
 
     def commit(self, command: str) -> None:
         self.source.write("iarnet.yaml", APP.format(command=command)).commit()
 
-    def die(self, app: str, component: str) -> None:
-        """Its container is killed; returns once the watch has brought it back."""
+    def kill_container(self, app: str, component: str) -> None:
+        """Kill the component's container and wait until the health watch has restarted it."""
         (container,) = self.running.containers(app)[component]
         engine = docker.APIClient(base_url=self.running.docker_url, version="auto")
         engine.kill(container)
         until(lambda: self._events(app, "instance.restarted"), f"{component} is back")
         engine.close()
 
-    async def certify(self, app: str, host: str) -> None:
-        """A domain is refused a certificate, gets one of our own, and goes; returns once its watch has ended."""
+    async def cycle_certificate(self, app: str, host: str) -> None:
+        """Add a domain whose ACME order fails, switch it to the internal CA, remove it, and wait for its watch to
+        end.
+        """
         domains = "/api/v1/communication/domains"
         domain = {"app": app, "component": "web"}
         self.running.api("POST", domains, domain | {"host": host, "certificate": "acme"}).raise_for_status()
         await asyncio.to_thread(until, lambda: self._events(app, "certificate.failed"), f"{host} is refused")
         self.running.api("PUT", f"{domains}/{host}", domain | {"certificate": "internal"}).raise_for_status()
-        await asyncio.to_thread(until, lambda: self._events(app, "certificate.issued"), f"{host} has one")
+        await asyncio.to_thread(until, lambda: self._events(app, "certificate.issued"), f"{host} has a certificate")
         self.running.api("DELETE", f"{domains}/{host}").raise_for_status()
         await self.client.get_workflow_handle(f"certificate.{host}").result()
 
@@ -94,7 +96,7 @@ class Recorder:
         found = self.running.api("GET", f"/api/v1/apps/{app}/events").json()["events"]
         return [event for event in found if event["kind"] == kind]
 
-    def _starts(self, workflow_id: str, component: str) -> bool:
+    def _is_starting(self, workflow_id: str, component: str) -> bool:
         done = self.running.temporal(
             "workflow", "query", "--workflow-id", workflow_id, "--type", "progress", "-o", "json"
         )
@@ -103,7 +105,7 @@ class Recorder:
 
 
 async def record(recorder: Recorder) -> None:
-    run, keep = recorder.run, recorder.keep
+    run, save_run = recorder.run, recorder.save_run
     app: dict[str, Any] = {"app": "orchard"}
     git = {"git": {"url": recorder.source.url}}
     await run("ImportApp-good", "ImportApp", "import.orchard.main", app | git)
@@ -116,20 +118,20 @@ async def record(recorder: Recorder) -> None:
     await run("PlanChange-failed", "PlanChange", "plan.orchard.2", app | {"revision": 9})
     await run("SelectProviders-failed", "SelectProviders", "select.nobody.1", {"app": "nobody"})
 
-    recorder.commit(SILENT)
+    recorder.commit(NEVER_READY)
     await run("DeployApp-cancelled", "DeployApp", "change.orchard", app, cancel_at="web")
     recorder.commit(BROKEN)
     await run("DeployApp-held", "DeployApp", "change.orchard", app)
     recorder.commit(GOOD)
     await run("DeployApp-good", "DeployApp", "change.orchard", app | {"cause": "retry"})
     await run("SelectProviders-good", "SelectProviders", "select.orchard.2", app | {"reserve": True, "n": 2})
-    await asyncio.to_thread(recorder.die, "orchard", "data")
+    await asyncio.to_thread(recorder.kill_container, "orchard", "data")
     recorder.running.temporal(
         *("workflow", "update", "execute", "--name", "restart", "--workflow-id", "watch.orchard"),
         *("--input", json.dumps({"component": "web"})),
     )
-    await recorder.certify("orchard", "orchard.localhost")
-    await keep("CertificateWatch-good", "certificate.orchard.localhost")
+    await recorder.cycle_certificate("orchard", "orchard.localhost")
+    await save_run("CertificateWatch-good", "certificate.orchard.localhost")
     await run("CertificateWatch-failed", "CertificateWatch", "certificate.other", {"host": "orchard.localhost"})
     recorder.commit(BROKEN)
     await run("DeployApp-rolled-back", "DeployApp", "change.orchard", app)
@@ -139,17 +141,17 @@ async def record(recorder: Recorder) -> None:
     await run("StopApp-failed", "StopApp", "change.nobody", {"app": "nobody"})
     await run("DeleteApp-failed", "DeleteApp", "change.nobody", {"app": "nobody"})
     await run("DeleteApp-good", "DeleteApp", "change.orchard", app | {"keep_data": False})
-    await keep("HealthWatch-good", "watch.orchard")
+    await save_run("HealthWatch-good", "watch.orchard")
     await run("HealthWatch-failed", "HealthWatch", "watch.other", app)
-    await keep("ProviderWatch-good", "provider.local-docker")
+    await save_run("ProviderWatch-good", "provider.local-docker")
     nowhere = {"provider_id": "nowhere", "home": recorder.running.name}
     await run("ProviderWatch-failed", "ProviderWatch", "provider.nowhere", nowhere)
-    await reconcile(recorder)
-    await batches(recorder)
+    await record_reconcile(recorder)
+    await record_batches(recorder)
 
 
-async def batches(recorder: Recorder) -> None:
-    many = {"app": "grove", "git": {"url": recorder.source.url}, "settings": {"web.replicas": str(MANY)}}
+async def record_batches(recorder: Recorder) -> None:
+    many = {"app": "grove", "git": {"url": recorder.source.url}, "settings": {"web.replicas": str(MIN_BATCH_SIZE)}}
     recorder.commit(GOOD)
     await recorder.run("DeployApp-batch", "DeployApp", "change.grove", many)
     recorder.commit(BROKEN)
@@ -157,26 +159,29 @@ async def batches(recorder: Recorder) -> None:
     await recorder.run("DeleteApp-batch", "DeleteApp", "change.grove", {"app": "grove", "keep_data": False})
 
 
-async def reconcile(recorder: Recorder) -> None:
+async def record_reconcile(recorder: Recorder) -> None:
     await recorder.run("Reconcile-good", "Reconcile", "reconcile.local-docker.1", {"provider_id": "local-docker"})
     await recorder.run("Reconcile-failed", "Reconcile", "reconcile.nowhere", {"provider_id": "nowhere"})
 
 
 async def main() -> None:
-    # Nothing is there: what an authority says that does not answer is the same everywhere.
+    # Nothing listens at this address, so the CA error is the same on every machine.
     acme = {"IARNET_GATEWAY__ACME__DIRECTORY": "https://localhost:1/directory", **PORTS}
-    with tempfile.TemporaryDirectory() as folder, node(Path(folder) / "node", engine_url(), **acme) as running:
+    with (
+        tempfile.TemporaryDirectory() as directory,
+        run_node(Path(directory) / "node", engine_url(), **acme) as running,
+    ):
         client = await Client.connect(
-            running.temporal_address, namespace="iarnet", identity="recorder", data_converter=CONVERTER
+            running.temporal_address, namespace="iarnet", identity="recorder", data_converter=DATA_CONVERTER
         )
-        source = repository(Path(folder) / "orchard", iarnet_DOT_yaml=APP.format(command=GOOD))
-        neutral = {
-            folder: "/srv/example",
+        source = repository(Path(directory) / "orchard", iarnet_DOT_yaml=APP.format(command=GOOD))
+        replacements = {
+            directory: "/srv/example",
             running.docker_url: "unix:///var/run/docker.sock",
             socket.gethostname(): "example",
             running.name: "example",
         }
-        await record(Recorder(running, client, source, neutral))
+        await record(Recorder(running, client, source, replacements))
 
 
 if __name__ == "__main__":

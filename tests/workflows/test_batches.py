@@ -1,4 +1,4 @@
-"""Many instances come and go in one activity, with all that is promised of one activity each."""
+"""Batched operations keep the guarantees of individual activities."""
 
 import asyncio
 from collections import Counter
@@ -11,33 +11,41 @@ from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 
-from activities.options import QUEUE
+from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import ProviderRefused, ProviderUnavailable
-from iarnet.models.workflow_io import ChangeRequest, Progress
-from iarnet.planning.batches import MANY
-from tests.replay.histories import words
+from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.planning.batches import MIN_BATCH_SIZE
+from tests.replay.histories import history_text
 from tests.stores import new_store
-from tests.workflows.release_world import World, all_of, clock, ended, instance, nothing
+from tests.workflows.release_harness import (
+    ReleaseHarness,
+    all_instance_names,
+    clock,
+    instance_name,
+    no_hook,
+    wait_for_error,
+)
 
 Run = WorkflowHandle[Any, Any]
 
 
 @pytest.fixture
-async def world(client: Client, tmp_path: Path) -> AsyncIterator[World]:
-    """Its batch is `api` and the replicas of `web`, which need that."""
+async def harness(client: Client, tmp_path: Path) -> AsyncIterator[ReleaseHarness]:
+    """A harness whose batch consists of `api` and the `web` replicas that depend on it."""
     store = await new_store(tmp_path / "iarnet.db", clock)
-    yield World(client, store, tmp_path, webs=MANY)
+    yield ReleaseHarness(client, store, tmp_path, webs=MIN_BATCH_SIZE)
     await store.aclose()
 
 
 async def summaries(run: Run) -> list[str]:
-    """Of its activities, as the web UI shows them."""
+    """Return the summaries of the run's activities, as the web UI shows them."""
     events = [e for e in (await run.fetch_history()).events if e.HasField("activity_task_scheduled_event_attributes")]
     return [_summary(event) for event in events]
 
 
-async def red(run: Run) -> list[tuple[str, str]]:
-    """Summary and error of the activities that have failed."""
+async def failed_activities(run: Run) -> list[tuple[str, str]]:
+    """Return the summary and error type of each failed activity."""
     events = (await run.fetch_history()).events
     failed = [e.activity_task_failed_event_attributes for e in events]
     return [
@@ -51,149 +59,156 @@ def _summary(event: HistoryEvent) -> str:
     return event.user_metadata.summary.data.decode().strip('"')
 
 
-def alone(told: list[str], component: str) -> set[str]:
-    return {summary.split()[1] for summary in told if f"-{component}-" in summary}
+def unbatched_instances(found: list[str], component: str) -> set[str]:
+    return {summary.split()[1] for summary in found if f"-{component}-" in summary}
 
 
-async def test_they_come_in_their_order_and_the_story_is_told_meanwhile(world: World) -> None:
+async def test_deploys_in_dependency_order_and_reports_progress(harness: ReleaseHarness) -> None:
     held, started = asyncio.Event(), list[str]()
 
     async def hold(operation: str, name: str) -> None:
         if operation == "start":
             started.append(name.split("-")[2])
-        if (operation, name) == ("probe", instance("order", "web", 1, 3)):
+        if (operation, name) == ("probe", instance_name("order", "web", 1, 3)):
             await held.wait()
 
     async def phases() -> dict[str, str]:
-        return {c.component: c.phase for c in (await run.query("progress", result_type=Progress)).components}
+        return {
+            c.component: c.phase for c in (await run.query("progress", result_type=DeploymentProgress)).components
+        }
 
-    world.moment = hold
-    async with world.working():
-        run = await world.deploy("order", 1)
+    harness.before_step = hold
+    async with harness.run_workers():
+        run = await harness.deploy("order", 1)
         async with asyncio.timeout(60):
-            while (await phases()).get("api") != "healthy":  # noqa: ASYNC110 - a query tells nobody
+            while (await phases()).get("api") != "healthy":  # noqa: ASYNC110 - queries must be polled
                 await asyncio.sleep(0.1)
         held.set()
-        assert await ended(run) is None
+        assert await wait_for_error(run) is None
         assert set((await phases()).values()) == {"healthy", "completed"}
-        await world.end_watches("order")
-    assert [name for name in started if name != "mail"] == ["db", "migrate", "api", *["web"] * MANY]
-    told = await summaries(run)
-    assert f"deploy {MANY + 1} instances of api and 1 more" in told
-    assert (alone(told, "web"), alone(told, "migrate")) == (set(), {instance("order", "migrate", 1)})
+        await harness.end_watches("order")
+    assert [name for name in started if name != "mail"] == ["db", "migrate", "api", *["web"] * MIN_BATCH_SIZE]
+    found = await summaries(run)
+    assert f"deploy {MIN_BATCH_SIZE + 1} instances of api and 1 more" in found
+    assert (unbatched_instances(found, "web"), unbatched_instances(found, "migrate")) == (
+        set(),
+        {instance_name("order", "migrate", 1)},
+    )
 
 
-async def test_one_that_fails_is_named_and_not_tried_again_and_all_goes_back(world: World) -> None:
-    broken, tries = instance("back", "web", 2, 5), Counter[str]()
+async def test_permanent_failure_is_reported_once_and_rolled_back(harness: ReleaseHarness) -> None:
+    broken, tries = instance_name("back", "web", 2, 5), Counter[str]()
 
     async def refuse(operation: str, name: str) -> None:
         if (operation, name) == ("start", broken):
             tries[name] += 1
-            raise ProviderRefused(f"{password} is wrong", hint="mend it")
+            raise ProviderRefused(f"{password} is wrong", hint="fix it")
 
-    await world.secrets.ensure("back/password")
-    password = await world.secrets.get("back/password")
-    async with world.working():
-        assert await ended(await world.deploy("back", 1)) is None
-        world.moment = refuse
-        run = await world.deploy("back", 2)
-        error = await ended(run)
-        await world.end_watches("back")
+    await harness.secrets.ensure("back/password")
+    password = await harness.secrets.get("back/password")
+    async with harness.run_workers():
+        assert await wait_for_error(await harness.deploy("back", 1)) is None
+        harness.before_step = refuse
+        run = await harness.deploy("back", 2)
+        error = await wait_for_error(run)
+        await harness.end_watches("back")
     assert isinstance(error, ApplicationError)
     assert (error.type, error.message.startswith("web: "), tries) == ("ProviderRefused", True, {broken: 1})
-    assert await red(run) == [(f"deploy {MANY + 1} instances of api and 1 more", "ProviderRefused")]
-    assert password not in words(await run.fetch_history())
-    assert (await world.last("back")).status == "rolled-back"
-    assert (await world.instances("back")).keys() == all_of("back", 1, MANY)
-    assert world.lonely == []
+    assert await failed_activities(run) == [
+        (f"deploy {MIN_BATCH_SIZE + 1} instances of api and 1 more", "ProviderRefused")
+    ]
+    assert password not in history_text(await run.fetch_history())
+    assert (await harness.last_deployment("back")).status == "rolled-back"
+    assert (await harness.instances("back")).keys() == all_instance_names("back", 1, MIN_BATCH_SIZE)
+    assert harness.last_replicas_removed == []
 
 
-async def test_nothing_begins_behind_one_that_fails(world: World) -> None:
-    made: list[str] = []
+async def test_dependents_of_failed_operation_do_not_start(harness: ReleaseHarness) -> None:
+    created: list[str] = []
 
-    async def note(operation: str, name: str) -> None:
+    async def record(operation: str, name: str) -> None:
         if operation == "create":
-            made.append(name.split("-")[2])
+            created.append(name.split("-")[2])
 
-    world.moment, world.broken = note, {instance("behind", "api", 1)}
-    async with world.working():
-        assert await ended(await world.deploy("behind", 1))
-    assert ("api" in made, "web" in made) == (True, False)
-    assert await world.instances("behind") == {}
+    harness.before_step, harness.broken = record, {instance_name("behind", "api", 1)}
+    async with harness.run_workers():
+        assert await wait_for_error(await harness.deploy("behind", 1))
+    assert ("api" in created, "web" in created) == (True, False)
+    assert await harness.instances("behind") == {}
 
 
-@pytest.mark.parametrize("error", [ProviderUnavailable("The engine is away", hint="wait"), KeyError("a mistake")])
-async def test_what_may_do_another_time_gets_an_activity_of_its_own(world: World, error: Exception) -> None:
+@pytest.mark.parametrize("error", [ProviderUnavailable("The engine is unreachable", hint="wait"), KeyError("a bug")])
+async def test_retryable_failure_is_retried_as_individual_activity(harness: ReleaseHarness, error: Exception) -> None:
     app = f"again{type(error).__name__.lower()}"
-    errors = {instance(app, "web", 1, 2): [error, error]}
+    errors = {instance_name(app, "web", 1, 2): [error, error]}
 
-    async def stumble(operation: str, name: str) -> None:
+    async def fail_start(operation: str, name: str) -> None:
         if operation == "start" and errors.get(name):
             raise errors[name].pop()
 
-    world.moment = stumble
-    async with world.working():
-        run = await world.deploy(app, 1)
-        assert await ended(run) is None
-        await world.end_watches(app)
-    assert alone(await summaries(run), "web") == errors.keys()
-    assert (await world.instances(app)).keys() == all_of(app, 1, MANY)
+    harness.before_step = fail_start
+    async with harness.run_workers():
+        run = await harness.deploy(app, 1)
+        assert await wait_for_error(run) is None
+        await harness.end_watches(app)
+    assert unbatched_instances(await summaries(run), "web") == errors.keys()
+    assert (await harness.instances(app)).keys() == all_instance_names(app, 1, MIN_BATCH_SIZE)
 
 
-async def test_what_was_begun_is_finished_though_another_has_failed(world: World) -> None:
-    """So that it is not left half-way where what is well stays for a retry."""
-    late, broken = instance("beside", "web", 1, 0), instance("beside", "web", 1, MANY - 1)
-    errors = [ProviderUnavailable("The engine is away", hint="wait")]
+async def test_started_operation_finishes_after_another_fails(harness: ReleaseHarness) -> None:
+    """With `on_failure=hold`, a started operation must not be left half done."""
+    late, broken = instance_name("beside", "web", 1, 0), instance_name("beside", "web", 1, MIN_BATCH_SIZE - 1)
+    errors = [ProviderUnavailable("The engine is unreachable", hint="wait")]
 
-    async def stumble(operation: str, name: str) -> None:
+    async def fail_start(operation: str, name: str) -> None:
         if (operation, name) == ("start", late) and errors:
             raise errors.pop()
 
-    world.moment, world.broken = stumble, {broken}
-    async with world.working():
-        assert await ended(await world.deploy("beside", 1, on_failure="hold"))
-        await world.end_watches("beside")
-    there = await world.instances("beside")
-    assert there.keys() == all_of("beside", 1, MANY) - {broken}
-    assert there[late].state == "running"
+    harness.before_step, harness.broken = fail_start, {broken}
+    async with harness.run_workers():
+        assert await wait_for_error(await harness.deploy("beside", 1, on_failure="hold"))
+        await harness.end_watches("beside")
+    existing = await harness.instances("beside")
+    assert existing.keys() == all_instance_names("beside", 1, MIN_BATCH_SIZE) - {broken}
+    assert existing[late].state == "running"
 
 
-async def test_what_one_that_is_cut_short_has_made_is_adopted(world: World) -> None:
-    last, reached = instance("cut", "web", 1, MANY - 1), asyncio.Event()
+async def test_adopts_instances_of_interrupted_batch(harness: ReleaseHarness) -> None:
+    last, reached = instance_name("cut", "web", 1, MIN_BATCH_SIZE - 1), asyncio.Event()
 
     async def hang(operation: str, name: str) -> None:
         if (operation, name) == ("start", last):
             reached.set()
             await asyncio.Event().wait()
 
-    world.moment = hang
-    async with world.working():
-        run = await world.deploy("cut", 1)
+    harness.before_step = hang
+    async with harness.run_workers():
+        run = await harness.deploy("cut", 1)
         await asyncio.wait_for(reached.wait(), 60)
-    before = {(name, found.id) for name, found in (await world.instances("cut")).items()}
-    world.moment = nothing
-    async with world.working():
-        assert await ended(run) is None
-        await world.end_watches("cut")
-    after = await world.instances("cut")
-    assert after.keys() == all_of("cut", 1, MANY)
+    before = {(name, found.id) for name, found in (await harness.instances("cut")).items()}
+    harness.before_step = no_hook
+    async with harness.run_workers():
+        assert await wait_for_error(run) is None
+        await harness.end_watches("cut")
+    after = await harness.instances("cut")
+    assert after.keys() == all_instance_names("cut", 1, MIN_BATCH_SIZE)
     assert before <= {(name, found.id) for name, found in after.items()}
     assert after[last].state == "running"
 
 
-async def test_a_stop_that_is_cancelled_brings_back_what_it_has_taken_away(world: World, client: Client) -> None:
+async def test_cancelled_stop_restores_removed_instances(harness: ReleaseHarness, client: Client) -> None:
     async def cancel(operation: str, name: str) -> None:
-        if (operation, name) == ("remove", instance("regret", "api", 1)):
+        if (operation, name) == ("remove", instance_name("regret", "api", 1)):
             await client.get_workflow_handle("change.regret").cancel()
             await asyncio.Event().wait()
 
-    async with world.working():
-        assert await ended(await world.deploy("regret", 1)) is None
-        world.moment = cancel
+    async with harness.run_workers():
+        assert await wait_for_error(await harness.deploy("regret", 1)) is None
+        harness.before_step = cancel
         run = await client.start_workflow(
-            "StopApp", ChangeRequest(app="regret"), id="change.regret", task_queue=QUEUE
+            "StopApp", ChangeRequest(app="regret"), id="change.regret", task_queue=SHARED_TASK_QUEUE
         )
-        assert isinstance(await ended(run), CancelledError)
-        await world.end_watches("regret")
-    assert any(summary.startswith(f"remove {MANY + 4} instances") for summary in await summaries(run))
-    assert (await world.instances("regret")).keys() == all_of("regret", 1, MANY)
+        assert isinstance(await wait_for_error(run), CancelledError)
+        await harness.end_watches("regret")
+    assert any(summary.startswith(f"remove {MIN_BATCH_SIZE + 4} instances") for summary in await summaries(run))
+    assert (await harness.instances("regret")).keys() == all_instance_names("regret", 1, MIN_BATCH_SIZE)

@@ -1,4 +1,4 @@
-"""How a certificate is kept, with a real store and our own authority; an authority that refuses is played."""
+"""`CertificateWatch` with a real store and the internal CA. A failing CA is faked."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -13,24 +13,24 @@ from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.testing import ActivityEnvironment
 from temporalio.worker import Worker
 
-from activities.certificates import Certifying, watch_certificate
-from activities.errors import FailureInterceptor
-from activities.node_selection import Placing, always
-from activities.options import QUEUE, node_queue
-from iarnet.certificates.base import Pair, Prove
-from iarnet.certificates.internal_ca import OwnAuthority
+from activities.certificates import CertificateActivities, ensure_certificate_watch
+from activities.errors import ActivityFailureInterceptor
+from activities.node_selection import NodeSelectionActivities, single_node_selector
+from activities.options import SHARED_TASK_QUEUE, node_task_queue
+from iarnet.certificates.base import IssuedCertificate, PublishChallenge
+from iarnet.certificates.internal_ca import InternalCA
 from iarnet.errors import AuthorityRefused, GatewayUnavailable, NotFound, RateLimited
-from iarnet.gateway.noop import Direct
+from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import CertificateStatus
-from iarnet.models.domains import Certificate, Challenge, Domain
+from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.source import GitSource
-from iarnet.secrets.sealed import SealedSecrets
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
-from workers.node import clock
-from workers.registry import WORKFLOWS
-from workers.sandbox import runner
-from workflows.runtime.interceptor import RunInterceptor
+from workers.node import utc_now
+from workers.sandbox import create_workflow_runner
+from workflows.registry import WORKFLOWS
+from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 HOST = "shop.example.org"
 NODE = "here"
@@ -38,8 +38,8 @@ WITHIN_S = 30.0
 DAY_S = 86_400
 
 
-class Led(Direct):
-    """Takes everything over, unless `broken`."""
+class FakeGateway(NoopGateway):
+    """Counts refreshes, and fails them while `broken`."""
 
     def __init__(self) -> None:
         self.refreshes = 0
@@ -48,83 +48,83 @@ class Led(Direct):
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
         self.refreshes += 1
         if self.broken:
-            raise GatewayUnavailable("Envoy is away")
+            raise GatewayUnavailable("Envoy is unreachable")
 
 
-class Played:
-    """An authority that does what `act` does, once it has let the gateway answer a challenge."""
+class FakeIssuer:
+    """Issuer that publishes a challenge and then delegates to `act`."""
 
-    def __init__(self, act: Callable[[], Awaitable[Pair]]) -> None:
+    def __init__(self, act: Callable[[], Awaitable[IssuedCertificate]]) -> None:
         self.act = act
-        self.asked = 0
+        self.calls = 0
 
-    async def issue(self, host: str, prove: Prove) -> Pair:
-        self.asked += 1
-        await prove(Challenge(host=host, token="t", answer="t.a"))
+    async def issue(self, host: str, publish_challenge: PublishChallenge) -> IssuedCertificate:
+        self.calls += 1
+        await publish_challenge(AcmeChallenge(host=host, token="t", answer="t.a"))
         return await self.act()
 
 
-class World:
+class CertificateHarness:
     def __init__(self, store: SqlStore, client: Client) -> None:
         self.store = store
         self.client = client
-        self.secrets = SealedSecrets(store.secrets, bytes(32))
-        self.led = Led()
-        self.own = OwnAuthority(self.secrets, NODE, clock, [HOST])
-        self.acme = Played(self.sign)
-        issuers = {"internal": self.own, "acme": self.acme}
-        self.carrier = always(NODE)
-        self.certifying = Certifying(store, self.secrets, self.led, issuers, clock)
+        self.secrets = EncryptedSecretStore(store.secrets, bytes(32))
+        self.gateway = FakeGateway()
+        self.internal_ca = InternalCA(self.secrets, NODE, utc_now, [HOST])
+        self.acme = FakeIssuer(self.sign)
+        issuers = {"internal": self.internal_ca, "acme": self.acme}
+        self.node_selector = single_node_selector(NODE)
+        self.activities = CertificateActivities(store, self.secrets, self.gateway, issuers, utc_now)
 
-    async def sign(self) -> Pair:
-        async def unproven(challenge: Challenge) -> None: ...
+    async def sign(self) -> IssuedCertificate:
+        async def skip_challenge(challenge: AcmeChallenge) -> None: ...
 
-        return await self.own.issue(HOST, unproven)
+        return await self.internal_ca.issue(HOST, skip_challenge)
 
     async def add(self, kind: Any, **values: Any) -> None:
         await self.store.domains.put(Domain(host=HOST, app="shop", component="web", certificate=kind, **values))
 
     async def remove(self) -> None:
         await self.store.domains.delete(HOST)
-        await self.tell()
+        await self.signal_changed()
 
-    async def tell(self) -> None:
-        await watch_certificate(self.client, HOST, changed=True)
+    async def signal_changed(self) -> None:
+        await ensure_certificate_watch(self.client, HOST, changed=True)
 
     @property
     def watch(self) -> WorkflowHandle[Any, Any]:
         return self.client.get_workflow_handle(f"certificate.{HOST}")
 
     async def certificate(self, unlike: Certificate | None = None) -> Certificate:
-        """Once there is one other than that, and it is in use."""
-        refreshes = self.led.refreshes
+        """Wait until a certificate other than `unlike` is in use."""
+        refreshes = self.gateway.refreshes
 
         async def new() -> Certificate | None:
-            found = await self.store.domains.certificate(HOST)
-            return found if found != unlike and self.led.refreshes >= refreshes else None
+            found = await self.store.domains.get_certificate(HOST)
+            return found if found != unlike and self.gateway.refreshes >= refreshes else None
 
         return await until(new)
 
     async def problem(self) -> str:
-        async def noted() -> str:
+        async def current() -> str:
             return (await self.store.domains.get(HOST)).problem
 
-        return await until(noted)
+        return await until(current)
 
-    async def well(self) -> None:
-        async def nothing() -> bool:
+    async def wait_until_no_problem(self) -> None:
+        async def is_cleared() -> bool:
             return not (await self.store.domains.get(HOST)).problem
 
-        await until(nothing)
+        await until(is_cleared)
 
     async def keys(self) -> list[str]:
         return await self.secrets.names("tls")
 
     async def events(self, kind: str) -> list[str]:
-        return [event.message for event in await self.store.facts.events("shop") if event.kind == kind]
+        return [event.message for event in await self.store.events.list("shop") if event.kind == kind]
 
-    async def pauses(self) -> list[float]:
-        """How long it has been, or is, asleep."""
+    async def timers(self) -> list[float]:
+        """Return the durations of the timers that the workflow has started."""
         events = (await self.watch.fetch_history()).events
         started = [
             e.timer_started_event_attributes for e in events if e.event_type == EventType.EVENT_TYPE_TIMER_STARTED
@@ -132,249 +132,251 @@ class World:
         return [timer.start_to_fire_timeout.ToTimedelta().total_seconds() for timer in started]
 
 
-async def until(look: Callable[[], Awaitable[Any]]) -> Any:
+async def until(probe: Callable[[], Awaitable[Any]]) -> Any:
     async with asyncio.timeout(WITHIN_S):
         while True:
-            if found := await look():
+            if found := await probe():
                 return found
             await asyncio.sleep(0.02)
 
 
 @pytest.fixture
-async def world(tmp_path: Path, client: Client) -> AsyncIterator[World]:
-    async with _world(tmp_path, client) as made:
-        yield made
+async def harness(tmp_path: Path, client: Client) -> AsyncIterator[CertificateHarness]:
+    async with _start_harness(tmp_path, client) as harness:
+        yield harness
 
 
 @asynccontextmanager
-async def _world(tmp_path: Path, client: Client) -> AsyncIterator[World]:
-    store = await new_store(tmp_path / "iarnet.db", clock)
+async def _start_harness(tmp_path: Path, client: Client) -> AsyncIterator[CertificateHarness]:
+    store = await new_store(tmp_path / "iarnet.db", utc_now)
     await store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
-    made = World(store, client)
-    async with working(made):
-        yield made
+    harness = CertificateHarness(store, client)
+    async with run_workers(harness):
+        yield harness
         if await store.domains.list():
-            await made.remove()
-        await asyncio.wait_for(made.watch.result(), WITHIN_S)
-        assert await made.keys() == []
+            await harness.remove()
+        await asyncio.wait_for(harness.watch.result(), WITHIN_S)
+        assert await harness.keys() == []
     await store.aclose()
 
 
 @asynccontextmanager
-async def working(world: World) -> AsyncIterator[None]:
-    certifying = world.certifying
+async def run_workers(harness: CertificateHarness) -> AsyncIterator[None]:
+    activities = harness.activities
     anywhere = [
-        certifying.get_certificate_status,
-        certifying.set_domain_error,
-        certifying.delete_certificate_keys,
-        Placing(lambda app: world.carrier(app)).select_node,
+        activities.get_certificate_status,
+        activities.set_domain_error,
+        activities.delete_certificate_keys,
+        NodeSelectionActivities(lambda app: harness.node_selector(app)).select_node,
     ]
-    failures = FailureInterceptor(world.secrets)
+    failures = ActivityFailureInterceptor(harness.secrets)
     async with (
         Worker(
-            world.client,
-            task_queue=QUEUE,
+            harness.client,
+            task_queue=SHARED_TASK_QUEUE,
             workflows=WORKFLOWS,
             activities=anywhere,
-            workflow_runner=runner(),
-            interceptors=[failures, RunInterceptor()],
+            workflow_runner=create_workflow_runner(),
+            interceptors=[failures, WorkflowFailureInterceptor()],
         ),
         Worker(
-            world.client,
-            task_queue=node_queue(NODE),
-            activities=[certifying.issue_certificate],
+            harness.client,
+            task_queue=node_task_queue(NODE),
+            activities=[activities.issue_certificate],
             interceptors=[failures],
         ),
     ):
         yield
 
 
-async def test_a_domain_has_a_certificate_until_it_goes(world: World) -> None:
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    got = await world.certificate()
-    assert await world.keys() == [got.key]
-    assert "BEGIN PRIVATE KEY" in await world.secrets.get(got.key)
-    assert "IARNet authority of here" in got.issuer
-    [told] = await until(lambda: world.events("certificate.issued"))
-    assert told.startswith(f"{HOST} has a certificate of CN=IARNet authority of here until ")
-    assert await until(world.pauses) == [DAY_S]
-    await world.remove()
-    await asyncio.wait_for(world.watch.result(), WITHIN_S)
-    assert (await world.watch.describe()).status == WorkflowExecutionStatus.COMPLETED
+async def test_domain_has_certificate_until_removed(harness: CertificateHarness) -> None:
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    issued = await harness.certificate()
+    assert await harness.keys() == [issued.key]
+    assert "BEGIN PRIVATE KEY" in await harness.secrets.get(issued.key)
+    assert "IARNet authority of here" in issued.issuer
+    [message] = await until(lambda: harness.events("certificate.issued"))
+    assert message.startswith(f"certificate for {HOST} issued by {issued.issuer}, valid until ")
+    assert await until(harness.timers) == [DAY_S]
+    await harness.remove()
+    await asyncio.wait_for(harness.watch.result(), WITHIN_S)
+    assert (await harness.watch.describe()).status == WorkflowExecutionStatus.COMPLETED
 
 
-async def test_it_is_renewed_when_two_thirds_of_its_time_are_over(world: World) -> None:
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    first = await world.certificate()
-    await until(world.pauses)
-    due_soon = {"not_before": clock() - timedelta(days=60), "not_after": clock() + timedelta(days=30, seconds=6)}
-    await world.store.domains.put_certificate(first.model_copy(update=due_soon))
-    await world.tell()
-    await until(lambda: several(world.pauses))
-    aged = await world.store.domains.certificate(HOST)
-    second = await world.certificate(unlike=aged)
+async def test_renews_after_two_thirds_of_lifetime(harness: CertificateHarness) -> None:
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    first = await harness.certificate()
+    await until(harness.timers)
+    due_soon = {"not_before": utc_now() - timedelta(days=60), "not_after": utc_now() + timedelta(days=30, seconds=6)}
+    await harness.store.domains.put_certificate(first.model_copy(update=due_soon))
+    await harness.signal_changed()
+    await until(lambda: has_several(harness.timers))
+    aged = await harness.store.domains.get_certificate(HOST)
+    second = await harness.certificate(unlike=aged)
     assert second.key != first.key
-    await until(lambda: same(world.keys, [second.key]))
-    assert (await world.pauses())[1] < 6
-    assert len(await world.events("certificate.issued")) == 2
+    await until(lambda: equals(harness.keys, [second.key]))
+    assert (await harness.timers())[1] < 6
+    assert len(await harness.events("certificate.issued")) == 2
 
 
-async def test_two_thirds_are_of_its_whole_time(world: World) -> None:
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    got = await world.certificate()
-    upkeep: CertificateStatus = await ActivityEnvironment().run(world.certifying.get_certificate_status, HOST)
-    assert upkeep.renew_at
-    assert (upkeep.renew_at - got.not_before) / (got.not_after - got.not_before) == pytest.approx(2 / 3)
-    assert upkeep.expires_at == got.not_after
+async def test_renewal_time_is_based_on_full_lifetime(harness: CertificateHarness) -> None:
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    issued = await harness.certificate()
+    status: CertificateStatus = await ActivityEnvironment().run(harness.activities.get_certificate_status, HOST)
+    assert status.renew_at
+    assert (status.renew_at - issued.not_before) / (issued.not_after - issued.not_before) == pytest.approx(2 / 3)
+    assert status.expires_at == issued.not_after
 
 
-async def several(look: Callable[[], Awaitable[list[Any]]]) -> bool:
-    return len(await look()) > 1
+async def has_several(probe: Callable[[], Awaitable[list[Any]]]) -> bool:
+    return len(await probe()) > 1
 
 
-async def same(look: Callable[[], Awaitable[Any]], wanted: Any) -> bool:
-    return bool(await look() == wanted)
+async def equals(probe: Callable[[], Awaitable[Any]], wanted: Any) -> bool:
+    return bool(await probe() == wanted)
 
 
-async def test_a_refusal_is_written_down_once_and_tried_again_when_told(world: World) -> None:
-    async def refuse() -> Pair:
+async def test_ca_error_is_recorded_once_and_retried_on_signal(harness: CertificateHarness) -> None:
+    async def refuse() -> IssuedCertificate:
         raise AuthorityRefused("example.com says: connection refused", hint="Open port 80.")
 
-    world.acme.act = refuse
-    await world.add("acme")
-    await watch_certificate(world.client, HOST)
-    assert await world.problem() == "example.com says: connection refused. Open port 80."
-    await until(world.pauses)
-    await world.tell()
-    await until(lambda: several(world.pauses))
-    assert world.acme.asked == 2
-    assert await world.pauses() == [pytest.approx(60, abs=5), pytest.approx(180, abs=5)]
-    assert len(await world.events("certificate.failed")) == 1
-    assert await world.store.domains.challenges() == []
-    world.acme.act = world.sign
-    await world.tell()
-    await world.certificate()
-    await world.well()
+    harness.acme.act = refuse
+    await harness.add("acme")
+    await ensure_certificate_watch(harness.client, HOST)
+    assert await harness.problem() == "example.com says: connection refused. Open port 80."
+    await until(harness.timers)
+    await harness.signal_changed()
+    await until(lambda: has_several(harness.timers))
+    assert harness.acme.calls == 2
+    assert await harness.timers() == [pytest.approx(60, abs=5), pytest.approx(180, abs=5)]
+    assert len(await harness.events("certificate.failed")) == 1
+    assert await harness.store.domains.list_challenges() == []
+    harness.acme.act = harness.sign
+    await harness.signal_changed()
+    await harness.certificate()
+    await harness.wait_until_no_problem()
 
 
-async def test_an_authority_with_limits_is_left_alone(world: World) -> None:
-    async def limit() -> Pair:
+async def test_respects_ca_rate_limit(harness: CertificateHarness) -> None:
+    async def limit() -> IssuedCertificate:
         limited = RateLimited("example.com says: too many")
         limited.retry_after_s = 12_345
         raise limited
 
-    world.acme.act = limit
-    await world.add("acme")
-    await watch_certificate(world.client, HOST)
-    assert await world.problem() == "example.com says: too many"
-    assert await until(world.pauses) == [pytest.approx(12_345, abs=5)]
+    harness.acme.act = limit
+    await harness.add("acme")
+    await ensure_certificate_watch(harness.client, HOST)
+    assert await harness.problem() == "example.com says: too many"
+    assert await until(harness.timers) == [pytest.approx(12_345, abs=5)]
 
 
-async def test_what_it_has_goes_on_while_another_can_not_be_had(world: World) -> None:
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    first = await world.certificate()
+async def test_keeps_current_certificate_while_issuance_fails(harness: CertificateHarness) -> None:
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    first = await harness.certificate()
 
-    async def refuse() -> Pair:
+    async def refuse() -> IssuedCertificate:
         raise AuthorityRefused("no")
 
-    world.acme.act = refuse
-    await world.add("acme")
-    await world.tell()
-    assert await world.problem() == f"no. The one it has is valid until {first.not_after:%Y-%m-%d %H:%M} UTC."
-    assert await world.store.domains.certificate(HOST) == first
-    assert await world.keys() == [first.key]
+    harness.acme.act = refuse
+    await harness.add("acme")
+    await harness.signal_changed()
+    assert (
+        await harness.problem() == f"no. The current certificate is valid until {first.not_after:%Y-%m-%d %H:%M} UTC."
+    )
+    assert await harness.store.domains.get_certificate(HOST) == first
+    assert await harness.keys() == [first.key]
 
 
-async def test_one_that_a_person_has_given_meanwhile_is_not_replaced(world: World) -> None:
+async def test_certificate_uploaded_during_issuance_is_not_replaced(harness: CertificateHarness) -> None:
     began, go = asyncio.Event(), asyncio.Event()
 
-    async def slow() -> Pair:
+    async def slow() -> IssuedCertificate:
         began.set()
         await go.wait()
-        return await world.sign()
+        return await harness.sign()
 
-    world.acme.act = slow
-    await world.add("acme")
-    await watch_certificate(world.client, HOST)
+    harness.acme.act = slow
+    await harness.add("acme")
+    await ensure_certificate_watch(harness.client, HOST)
     await asyncio.wait_for(began.wait(), WITHIN_S)
-    mine = (await world.sign()).certificate
-    await world.add("uploaded")
-    await world.store.domains.put_certificate(mine)
-    await world.tell()
+    uploaded = (await harness.sign()).certificate
+    await harness.add("uploaded")
+    await harness.store.domains.put_certificate(uploaded)
+    await harness.signal_changed()
     go.set()
-    assert await until(world.pauses) == [DAY_S]
-    assert await world.store.domains.certificate(HOST) == mine
-    assert (await world.store.domains.get(HOST)).problem == ""
+    assert await until(harness.timers) == [DAY_S]
+    assert await harness.store.domains.get_certificate(HOST) == uploaded
+    assert (await harness.store.domains.get(HOST)).problem == ""
 
 
-async def test_a_given_one_that_has_expired_is_told(world: World) -> None:
-    await world.add("uploaded")
-    old = (await world.sign()).certificate
-    await world.store.domains.put_certificate(old.model_copy(update={"not_after": clock() - timedelta(days=1)}))
-    await watch_certificate(world.client, HOST)
-    assert "expired on" in await world.problem()
+async def test_reports_expired_uploaded_certificate(harness: CertificateHarness) -> None:
+    await harness.add("uploaded")
+    old = (await harness.sign()).certificate
+    await harness.store.domains.put_certificate(old.model_copy(update={"not_after": utc_now() - timedelta(days=1)}))
+    await ensure_certificate_watch(harness.client, HOST)
+    assert "expired on" in await harness.problem()
 
 
-async def test_a_gateway_that_is_away_does_not_cost_another_certificate(world: World) -> None:
-    world.led.broken = True
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    assert await world.problem() == "Envoy is away"
-    await until(world.pauses)
-    first = await world.certificate()
-    world.led.broken = False
-    await world.tell()
-    await until(lambda: several(world.pauses))
-    assert await world.store.domains.certificate(HOST) == first
+async def test_unreachable_gateway_does_not_cause_reissuance(harness: CertificateHarness) -> None:
+    harness.gateway.broken = True
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    assert await harness.problem() == "Envoy is unreachable"
+    await until(harness.timers)
+    first = await harness.certificate()
+    harness.gateway.broken = False
+    await harness.signal_changed()
+    await until(lambda: has_several(harness.timers))
+    assert await harness.store.domains.get_certificate(HOST) == first
 
 
-async def test_a_domain_without_certificate_has_no_watch(world: World) -> None:
-    await world.add("none")
-    await watch_certificate(world.client, HOST)
-    await asyncio.wait_for(world.watch.result(), WITHIN_S)
-    await world.add("internal")
-    await world.tell()
-    await world.certificate()
+async def test_a_domain_without_certificate_has_no_watch(harness: CertificateHarness) -> None:
+    await harness.add("none")
+    await ensure_certificate_watch(harness.client, HOST)
+    await asyncio.wait_for(harness.watch.result(), WITHIN_S)
+    await harness.add("internal")
+    await harness.signal_changed()
+    await harness.certificate()
 
 
-async def test_a_domain_that_has_gone_when_it_is_looked_at(world: World) -> None:
-    await world.secrets.put(f"tls/{HOST}/0", "left over")
-    await world.tell()
-    await asyncio.wait_for(world.watch.result(), WITHIN_S)
+async def test_deletes_keys_of_removed_domain(harness: CertificateHarness) -> None:
+    await harness.secrets.put(f"tls/{HOST}/0", "left over")
+    await harness.signal_changed()
+    await asyncio.wait_for(harness.watch.result(), WITHIN_S)
     with pytest.raises(NotFound):
-        await world.secrets.get(f"tls/{HOST}/0")
+        await harness.secrets.get(f"tls/{HOST}/0")
 
 
-async def test_what_was_asked_for_is_not_lost_with_the_run(tmp_path: Path, renewing: Client) -> None:
-    async def refuse() -> Pair:
+async def test_retry_signal_survives_continue_as_new(tmp_path: Path, continue_as_new_client: Client) -> None:
+    async def refuse() -> IssuedCertificate:
         raise AuthorityRefused("no")
 
-    async with _world(tmp_path, renewing) as world:
-        world.acme.act = refuse
-        await world.add("acme")
-        await watch_certificate(renewing, HOST)
-        await until(world.pauses)
-        await world.tell()
+    async with _start_harness(tmp_path, continue_as_new_client) as harness:
+        harness.acme.act = refuse
+        await harness.add("acme")
+        await ensure_certificate_watch(continue_as_new_client, HOST)
+        await until(harness.timers)
+        await harness.signal_changed()
 
         async def asked_again() -> bool:
-            return world.acme.asked == 2
+            return harness.acme.calls == 2
 
         await until(asked_again)
 
 
-async def test_a_node_that_can_not_be_found_is_a_failure_like_others(world: World) -> None:
-    async def nobody(app: str) -> str:
-        raise NotFound("No node is there.")
+async def test_node_selection_failure_is_recorded_and_retried(harness: CertificateHarness) -> None:
+    async def no_node(app: str) -> str:
+        raise NotFound("No node is available.")
 
-    found, world.carrier = world.carrier, nobody
-    await world.add("internal")
-    await watch_certificate(world.client, HOST)
-    assert await world.problem() == "No node is there."
-    await until(world.pauses)
-    world.carrier = found
-    await world.tell()
-    await world.certificate()
+    found, harness.node_selector = harness.node_selector, no_node
+    await harness.add("internal")
+    await ensure_certificate_watch(harness.client, HOST)
+    assert await harness.problem() == "No node is available."
+    await until(harness.timers)
+    harness.node_selector = found
+    await harness.signal_changed()
+    await harness.certificate()

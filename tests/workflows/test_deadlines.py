@@ -1,4 +1,4 @@
-"""Nothing waits for ever, and what may wait long says why. Whoever adds a wait gives it a deadline or a line here."""
+"""Every wait has a timeout or a documented reason. When you add a wait, give it a timeout or list it here."""
 
 import ast
 from collections.abc import Iterator, Set
@@ -10,101 +10,110 @@ from temporalio.client import Client
 
 import workflows
 from activities import options
-from activities.options import undoing
+from activities.options import with_rollback_deadline
 from iarnet.config.settings import load_settings
 from iarnet.errors import InvalidConfig
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
-from tests.workflows.test_change import World
-from workers.pools import Activities, serving, workers
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from tests.workflows.test_saga import FakeChangeActivities
+from workers.pools import ActivityGroups, create_workers, run_workers
 
 ROOT = Path(workflows.__path__[0]).parent
 OPTIONS: dict[str, Any] = {k: v for k, v in vars(options).items() if k.isupper() and isinstance(v, dict)}
 
-PATIENT = {
-    "WATCH": "a watch has nothing better to do than to wait until somebody can do it",
-    "FOLLOW": "it lasts as long as the provider, and its heartbeats say that somebody does it",
+UNLIMITED_OPTIONS = {
+    "WATCH_OPTIONS": "a watch waits until a worker is available",
+    "FOLLOW_PROVIDER_OPTIONS": "runs as long as the provider exists; heartbeats show that it is alive",
 }
-"""Activities that nobody has to take up within a time."""
+"""Activity options without a limit on the time until a worker starts them."""
 
-CONDITIONS = {
-    ("workflows/change/executor.py", "_alone"): "for its batch, which has a deadline",
-    ("workflows/change/executor.py", "_may_begin"): "the end of operations, each of which has deadlines",
-    ("workflows/health_watch.py", "_watch"): "something to do: a watch lasts as long as its app",
-    ("workflows/health_watch.py", "_finish_up"): "the end of what it has cancelled itself",
-    ("workflows/health_watch.py", "_next"): "the end of a change, of which the guard of holds makes sure",
-    ("workflows/provider_watch.py", "run"): "something to do: a watch lasts as long as its provider",
+UNBOUNDED_WAITS = {
+    ("workflows/change/executor.py", "_run_operation"): "its batch, which has a timeout",
+    ("workflows/change/executor.py", "_await_dependencies"): "other operations, each of which has a timeout",
+    ("workflows/health_watch.py", "_watch"): "new work: a watch runs as long as its app",
+    ("workflows/health_watch.py", "_cancel_tasks"): "the tasks that it has cancelled",
+    ("workflows/health_watch.py", "_wait_for_restart"): "the release of a hold; orphaned holds expire",
+    ("workflows/provider_watch.py", "run"): "new work: a watch runs as long as its provider",
 }
-"""Where a workflow waits without a time-out, and for what."""
+"""Functions in which a workflow waits without a timeout, and what they wait for."""
 
 CLIENTS = {
     *("httpx.Client", "httpx.AsyncClient", "httpx.get", "httpx.post", "docker.APIClient", "docker.DockerClient"),
     *("_Client", "subprocess.run", "socket.create_connection", "urllib.request.urlopen", "smtplib.SMTP"),
 }
-"""What takes its deadline as `timeout`."""
+"""Calls that accept a `timeout` argument."""
 
 STREAMS = {"asyncio.open_connection", "asyncio.open_unix_connection", "grpc.aio.insecure_channel", "asyncssh.connect"}
-"""What has none of its own."""
+"""Calls that have no timeout of their own."""
 
-BOUNDED = {
-    ("iarnet/analysis_service/grpc_client.py", "_call"): "the call has `analysis.timeout_s`",
-    ("iarnet/gateway/envoy/process/remote.py", "_lead"): "a socket of our own process, which is there",
-    ("iarnet/providers/docker/exec_stream.py", "_connected"): "`run` gives it `_OPEN_S`",
-    ("iarnet/providers/docker/ports.py", "_answers"): "a block of `_CONNECT_S` is around it",
-    ("iarnet/providers/grpc_health.py", "probe_grpc"): "the question has the check's `timeout_s`",
-    ("iarnet/providers/probe.py", "dial"): "`probe_port` gives it the check's `timeout_s`",
-    ("workers/process/quickstart.py", "_git"): "a person looks on, and git works on this disk alone",
-    ("workers/process/quickstart.py", "_iarnet"): "a person looks on",
+CALLS_WITHOUT_TIMEOUT = {
+    ("iarnet/analysis_service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
+    ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
+    ("iarnet/providers/docker/exec_stream.py", "_connect"): "the caller sets a timeout",
+    ("iarnet/providers/docker/ports.py", "_accepts_connection"): "runs inside a timeout block",
+    ("iarnet/providers/grpc_health.py", "probe_grpc"): "the RPC uses the health check's `timeout_s`",
+    ("iarnet/providers/probe.py", "dial_tcp"): "the caller applies the health check's `timeout_s`",
+    ("workers/process/quickstart.py", "_git"): "interactive, and Git works only on the local disk",
+    ("workers/process/quickstart.py", "_iarnet"): "interactive",
 }
-"""Where a deadline stands elsewhere, or why there is none."""
+"""Calls without a `timeout` argument, and where their timeout is set or why they need none."""
 
 
 @pytest.mark.parametrize("name", sorted(OPTIONS))
-def test_every_activity_has_a_deadline_for_its_begin_and_for_its_end(name: str) -> None:
+def test_every_activity_has_start_and_completion_timeouts(name: str) -> None:
     found = OPTIONS[name]
     assert found["start_to_close_timeout"].total_seconds() > 0
-    taken_up = "schedule_to_start_timeout" in found or "schedule_to_close_timeout" in found
-    assert taken_up != (name in PATIENT)
+    has_start_timeout = "schedule_to_start_timeout" in found or "schedule_to_close_timeout" in found
+    assert has_start_timeout != (name in UNLIMITED_OPTIONS)
     limited = found["retry_policy"].maximum_attempts > 0 or "schedule_to_close_timeout" in found
-    assert limited or name in PATIENT, "what fails is tried a number of times, or for a time"
+    assert limited or name in UNLIMITED_OPTIONS, "retries must be limited by count or by time"
 
 
-def test_a_node_that_is_not_there_is_soon_known_to_be_absent() -> None:
-    """Whatever it had to do."""
+def test_unreachable_node_is_detected_quickly() -> None:
+    """The schedule-to-start timeout is the same for all activities."""
     key = "schedule_to_start_timeout"
     assert {found[key].total_seconds() for found in OPTIONS.values() if key in found} == {15}
 
 
-async def test_a_node_that_has_much_to_do_is_not_taken_for_absent(client: Client, tmp_path: Path) -> None:
-    secrets = SealedSecrets.open(MemoryRows(), tmp_path / "key")
-    every = World().all()
-    pool = workers(client, "busy", Activities(anywhere=every, here=[], watches=every, builds=every), secrets)
-    async with serving(pool):
+async def test_busy_node_is_not_mistaken_for_unreachable(client: Client, tmp_path: Path) -> None:
+    secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
+    activities = FakeChangeActivities().all()
+    pool = create_workers(
+        client,
+        "busy",
+        ActivityGroups(shared=activities, node_local=[], watches=activities, builds=activities),
+        secrets,
+    )
+    async with run_workers(pool):
         assert all((worker.config()["max_concurrent_activities"] or 0) >= 100 for worker in pool)
 
 
-@pytest.mark.parametrize(("key", "within"), [("builds.timeout_s", "BUILD"), ("git.timeout_s", "SOURCE")])
-def test_a_setting_allows_less_than_the_activity_has(tmp_path: Path, key: str, within: str) -> None:
-    """What that ends is begun anew; what the setting ends fails, and says so."""
+@pytest.mark.parametrize(
+    ("key", "within"), [("builds.timeout_s", "BUILD_OPTIONS"), ("git.timeout_s", "SOURCE_OPTIONS")]
+)
+def test_configured_timeout_must_be_below_activity_timeout(tmp_path: Path, key: str, within: str) -> None:
+    """An activity timeout causes a retry, whereas a configured timeout fails with a clear error."""
     name = f"IARNET_{key.upper().replace('.', '__')}"
     given = f"{OPTIONS[within]['start_to_close_timeout'].total_seconds():g}"
     with pytest.raises(InvalidConfig, match=rf"{key}.* must be less than or equal to \d+, not .*{given}"):
         load_settings(None, {"HOME": str(tmp_path), name: given}, {}, cwd=tmp_path)
 
 
-@pytest.mark.parametrize("name", ["BUILD", "DEPLOY", "REMOVE", "PREPARE"])
-def test_what_undoes_has_one_deadline_for_all_attempts(name: str) -> None:
-    undo = undoing(OPTIONS[name])
+@pytest.mark.parametrize("name", ["BUILD_OPTIONS", "DEPLOY_OPTIONS", "REMOVE_OPTIONS", "PREPARE_OPTIONS"])
+def test_rollback_has_one_deadline_for_all_attempts(name: str) -> None:
+    rollback = with_rollback_deadline(OPTIONS[name])
     assert (
-        undo["schedule_to_close_timeout"] > undo["start_to_close_timeout"] == OPTIONS[name]["start_to_close_timeout"]
+        rollback["schedule_to_close_timeout"]
+        > rollback["start_to_close_timeout"]
+        == OPTIONS[name]["start_to_close_timeout"]
     )
-    assert undo["retry_policy"].maximum_attempts == 0
-    assert undo["cancellation_type"] == OPTIONS[name]["cancellation_type"]
+    assert rollback["retry_policy"].maximum_attempts == 0
+    assert rollback["cancellation_type"] == OPTIONS[name]["cancellation_type"]
 
 
-def test_every_activity_that_a_workflow_starts_is_given_its_deadlines() -> None:
+def test_every_activity_call_sets_timeouts() -> None:
     started = [
         (path, function, call)
-        for path, function, name, call in calls("workflows")
+        for path, function, name, call in find_calls("workflows")
         if name.rpartition(".")[2].startswith(("execute_", "start_")) and "activity" in name
     ]
     assert started
@@ -114,26 +123,28 @@ def test_every_activity_that_a_workflow_starts_is_given_its_deadlines() -> None:
 
 
 def test_every_wait_of_a_workflow_has_a_deadline_or_a_reason() -> None:
-    waits = [(p, f, c) for p, f, name, c in calls("workflows") if name.endswith((".wait_condition", ".wait"))]
-    assert {(p, f) for p, f, call in waits if not bounded(call)} == CONDITIONS.keys()
+    waits = [(p, f, c) for p, f, name, c in find_calls("workflows") if name.endswith((".wait_condition", ".wait"))]
+    assert {(p, f) for p, f, call in waits if not has_timeout(call)} == UNBOUNDED_WAITS.keys()
 
 
-def test_every_call_to_others_has_a_deadline_or_a_reason() -> None:
-    everything = list(calls("iarnet", "activities", "workers", "api", mentioning=CLIENTS | STREAMS))
-    clients = {(p, f) for p, f, name, call in everything if name in CLIENTS and not bounded(call)}
+def test_every_external_call_has_a_timeout_or_a_reason() -> None:
+    everything = list(find_calls("iarnet", "activities", "workers", "api", mentioning=CLIENTS | STREAMS))
+    clients = {(p, f) for p, f, name, call in everything if name in CLIENTS and not has_timeout(call)}
     streams = {(p, f) for p, f, name, _ in everything if name in STREAMS}
     assert {name for _, _, name, _ in everything} >= {"httpx.Client", "httpx.AsyncClient", "docker.APIClient"}
-    assert clients | streams == BOUNDED.keys()
+    assert clients | streams == CALLS_WITHOUT_TIMEOUT.keys()
 
 
-def bounded(call: ast.Call) -> bool:
+def has_timeout(call: ast.Call) -> bool:
     given = {keyword.arg: keyword.value for keyword in call.keywords}
     value = given.get("timeout")
     return value is not None and not (isinstance(value, ast.Constant) and value.value is None)
 
 
-def calls(*packages: str, mentioning: Set[str] = frozenset({""})) -> Iterator[tuple[str, str, str, ast.Call]]:
-    """File, innermost function, dotted name and call, of all that files call which mention one of these words."""
+def find_calls(*packages: str, mentioning: Set[str] = frozenset({""})) -> Iterator[tuple[str, str, str, ast.Call]]:
+    """Yield (file, innermost function, dotted name, call) for each call in the files that contain one of
+    `mentioning`.
+    """
     for package in packages:
         for path in sorted((ROOT / package).rglob("*.py")):
             text = path.read_text()

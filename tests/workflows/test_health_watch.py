@@ -1,4 +1,4 @@
-"""What must not stop a watch. Its activities are played: they fail, and are slow, when the test says so."""
+"""`HealthWatch` keeps working despite errors. Activities are faked so that they can fail or block on demand."""
 
 import asyncio
 import time
@@ -12,36 +12,32 @@ from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle, W
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import Worker
 
-from activities.options import QUEUE, node_queue
-from iarnet.models.activity_io import (
-    HealthWatchState,
-    Hold,
-    ProviderEventBatch,
-    RestartHistory,
-    RestartInput,
-    RestartResult,
-)
+from activities.options import SHARED_TASK_QUEUE, node_task_queue
+from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
+from iarnet.models.watch_state import HealthWatchState, RestartHistory, WatchHold
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
 from tests.e2e import harness
-from workers.registry import WORKFLOWS
-from workers.sandbox import runner
-from workflows.runtime.interceptor import RunInterceptor
+from workers.sandbox import create_workflow_runner
+from workflows.registry import WORKFLOWS
+from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
-Play = Callable[[RestartInput], Awaitable[RestartResult]]
+RestartHandler = Callable[[RestartInput], Awaitable[RestartResult]]
 NODE = "here"
 
 
-class World:
-    """`mend` plays the restart of an instance. Activities named in `refusals` fail that often at first."""
+class FakeWatchActivities:
+    """Fake activities. `restart` handles restarts, and each activity named in `refusals` first fails that many
+    times.
+    """
 
-    def __init__(self, mend: Play, **refusals: int) -> None:
-        self._mend = mend
+    def __init__(self, restart: RestartHandler, **refusals: int) -> None:
+        self._restart = restart
         self._refusals = refusals
-        self.mended: list[str] = []
-        self.told: list[str] = []
-        self.given_up: list[str] = []
+        self.restarted: list[str] = []
+
+        self.degraded: list[str] = []
         self.recovered_apps: list[str] = []
         self.changes: list[str] = []
 
@@ -65,13 +61,13 @@ class World:
         ]
 
     @activity.defn
-    async def restart_instance(self, mend: RestartInput) -> RestartResult:
-        self.mended.append(mend.instance)
-        return await self._mend(mend)
+    async def restart_instance(self, target: RestartInput) -> RestartResult:
+        self.restarted.append(target.instance)
+        return await self._restart(target)
 
     @activity.defn
-    async def mark_degraded(self, mend: RestartInput) -> None:
-        self.given_up.append(mend.instance)
+    async def mark_degraded(self, target: RestartInput) -> None:
+        self.degraded.append(target.instance)
         self._may_refuse("mark_degraded")
 
     @activity.defn
@@ -89,29 +85,32 @@ class World:
         return True
 
 
-async def well(mend: RestartInput) -> RestartResult:
+async def restart_succeeds(target: RestartInput) -> RestartResult:
     return RestartResult(outcome="restarted")
 
 
 @asynccontextmanager
-async def watched(
-    client: Client, world: World, restarts: tuple[RestartHistory, ...] = ()
+async def run_watch(
+    client: Client, fakes: FakeWatchActivities, restarts: tuple[RestartHistory, ...] = ()
 ) -> AsyncIterator[WorkflowHandle[Any, Any]]:
-    named = (getattr(world, name) for name in dir(World))
-    activities = [method for method in named if hasattr(method, "__temporal_activity_definition")]
+    members = (getattr(fakes, name) for name in dir(FakeWatchActivities))
+    activities = [method for method in members if hasattr(method, "__temporal_activity_definition")]
     async with (
         Worker(
             client,
-            task_queue=QUEUE,
+            task_queue=SHARED_TASK_QUEUE,
             workflows=WORKFLOWS,
             activities=activities,
-            workflow_runner=runner(),
-            interceptors=[RunInterceptor()],
+            workflow_runner=create_workflow_runner(),
+            interceptors=[WorkflowFailureInterceptor()],
         ),
-        Worker(client, task_queue=node_queue(NODE), activities=activities),
+        Worker(client, task_queue=node_task_queue(NODE), activities=activities),
     ):
         handle: WorkflowHandle[Any, Any] = await client.start_workflow(
-            "HealthWatch", HealthWatchState(app="shop", restarts=restarts), id="watch.shop", task_queue=QUEUE
+            "HealthWatch",
+            HealthWatchState(app="shop", restarts=restarts),
+            id="watch.shop",
+            task_queue=SHARED_TASK_QUEUE,
         )
         try:
             yield handle
@@ -140,255 +139,255 @@ async def until(condition: Callable[[], bool]) -> None:
     await asyncio.to_thread(harness.until, condition, "the watch has acted", 30)
 
 
-async def test_a_restart_that_can_not_even_be_tried_is_tried_again(client: Client) -> None:
+async def test_retries_restart_when_provider_is_unreachable(client: Client) -> None:
     tries: list[str] = []
 
-    async def at_first_unreachable(mend: RestartInput) -> RestartResult:
-        tries.append(mend.instance)
-        if tries.count("shop-web") == 1 and mend.instance == "shop-web":
+    async def at_first_unreachable(target: RestartInput) -> RestartResult:
+        tries.append(target.instance)
+        if tries.count("shop-web") == 1 and target.instance == "shop-web":
             raise ApplicationError("it does not answer", type="ProviderUnavailable", non_retryable=True)
         return RestartResult(outcome="restarted")
 
-    world = World(at_first_unreachable)
-    async with watched(client, world) as handle:
+    fakes = FakeWatchActivities(at_first_unreachable)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: sorted(world.mended) == ["shop-api", "shop-web", "shop-web"])
+        await until(lambda: sorted(fakes.restarted) == ["shop-api", "shop-web", "shop-web"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert {r.instance: len(r.times) for r in state.restarts} == {"shop-web": 2, "shop-api": 1}
 
 
-async def test_a_death_while_it_is_mended_is_looked_at_afterwards(client: Client) -> None:
+async def test_exit_during_restart_is_handled_afterwards(client: Client) -> None:
     go = asyncio.Event()
 
-    async def slow(mend: RestartInput) -> RestartResult:
+    async def slow(target: RestartInput) -> RestartResult:
         await go.wait()
         return RestartResult(outcome="restarted")
 
-    world = World(slow)
-    async with watched(client, world) as handle:
+    fakes = FakeWatchActivities(slow)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died("web"))
-        await until(lambda: world.mended == ["shop-web"])
+        await until(lambda: fakes.restarted == ["shop-web"])
         await handle.signal("provider_events", died("web"))
         await handle.signal("provider_events", died("web"))
         go.set()
-        await until(lambda: world.mended == ["shop-web", "shop-web"])
+        await until(lambda: fakes.restarted == ["shop-web", "shop-web"])
 
 
-async def test_a_change_holds_what_it_touches_and_nothing_else(client: Client) -> None:
-    world = World(well)
-    async with watched(client, world) as handle:
-        await handle.signal("hold", Hold(run_id="r", components=("web",)))
+async def test_hold_defers_restarts_of_held_components_only(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds)
+    async with run_watch(client, fakes) as handle:
+        await handle.signal("hold", WatchHold(run_id="r", components=("web",)))
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: world.mended == ["shop-api"])
+        await until(lambda: fakes.restarted == ["shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [e.instance.component for e in state.pending] == ["web"]
-        await handle.signal("hold", Hold(run_id="r", release=True))
-        await until(lambda: world.mended == ["shop-api", "shop-web"])
+        await handle.signal("hold", WatchHold(run_id="r", release=True))
+        await until(lambda: fakes.restarted == ["shop-api", "shop-web"])
 
 
-async def test_once_a_change_has_ended_nothing_is_left_that_would_wake_it(client: Client) -> None:
+async def test_releasing_hold_cancels_its_timer(client: Client) -> None:
     async def timers() -> tuple[int, int]:
         kinds = [event.WhichOneof("attributes") for event in (await handle.fetch_history()).events]
         return kinds.count("timer_started_event_attributes"), kinds.count("timer_canceled_event_attributes")
 
-    async with watched(client, World(well)) as handle:
+    async with run_watch(client, FakeWatchActivities(restart_succeeds)) as handle:
         for hold, expected in (
-            (Hold(run_id="r", components=("web",)), (1, 0)),
-            (Hold(run_id="r", release=True), (1, 1)),
+            (WatchHold(run_id="r", components=("web",)), (1, 0)),
+            (WatchHold(run_id="r", release=True), (1, 1)),
         ):
             await handle.signal("hold", hold)
-            await handle.query("state")  # answered when the signal has been heard
+            await handle.query("state")  # returns after the signal has been processed
             assert await timers() == expected
 
 
-async def test_a_change_that_can_not_be_started_is_asked_for_again(client: Client) -> None:
-    world = World(well, start_change=1)
-    async with watched(client, world) as handle:
+async def test_retries_change_that_failed_to_start(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds, start_change=1)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died(status="unreachable"))
-        await until(lambda: world.changes == ["migrate"])
+        await until(lambda: fakes.changes == ["migrate"])
         await handle.signal("provider_events", died("web"))
-        await until(lambda: world.mended == ["shop-web"])
-        assert world.changes == ["migrate"], "after a pause"
-        await until(lambda: world.changes == ["migrate", "migrate"])
+        await until(lambda: fakes.restarted == ["shop-web"])
+        assert fakes.changes == ["migrate"], "retried only after a delay"
+        await until(lambda: fakes.changes == ["migrate", "migrate"])
 
 
-async def test_a_restart_that_nobody_can_be_found_for_counts(client: Client) -> None:
-    world = World(well, get_home_node=1)
-    async with watched(client, world) as handle:
+async def test_failed_node_lookup_counts_as_restart(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds, get_home_node=1)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died("web"))
-        await until(lambda: world.mended == ["shop-web"])
+        await until(lambda: fakes.restarted == ["shop-web"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [len(r.times) for r in state.restarts] == [2]
 
 
-def spent(*components: str, ago_s: float = 0) -> tuple[RestartHistory, ...]:
-    """The budgets of these, all of it that long ago."""
+def exhausted_budgets(*components: str, ago_s: float = 0) -> tuple[RestartHistory, ...]:
+    """Return exhausted restart budgets for the components, with all restarts `ago_s` seconds ago."""
     return tuple(RestartHistory(instance=f"shop-{name}", times=(time.time() - ago_s,) * 5) for name in components)
 
 
-async def test_giving_up_is_told_when_it_can_be(client: Client) -> None:
-    world = World(well, mark_degraded=1)
-    async with watched(client, world, spent("web", ago_s=500)) as handle:
+async def test_crash_loop_is_reported_again_if_reporting_failed(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds, mark_degraded=1)
+    async with run_watch(client, fakes, exhausted_budgets("web", ago_s=500)) as handle:
         for count in (1, 2):
             await handle.signal("provider_events", died("web"))
-            await until(lambda count=count: len(world.given_up) == count)  # type: ignore[misc]
+            await until(lambda count=count: len(fakes.degraded) == count)  # type: ignore[misc]
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: world.mended == ["shop-api"])
-    assert len(world.given_up) == 2
+        await until(lambda: fakes.restarted == ["shop-api"])
+    assert len(fakes.degraded) == 2
 
 
-class Lacking:
-    """Does not come up until what it needs is there, and is well from then on."""
+class MissingDependency:
+    """Restart handler for an instance that fails until its dependency is available, and then stays healthy."""
 
     def __init__(self) -> None:
-        self.there = False
+        self.dependency_available = False
         self._runs = False
 
-    async def __call__(self, mend: RestartInput) -> RestartResult:
+    async def __call__(self, target: RestartInput) -> RestartResult:
         if self._runs:
             return RestartResult(outcome="ignored")
-        self._runs = self.there
+        self._runs = self.dependency_available
         return RestartResult(outcome="restarted" if self._runs else "failed")
 
 
-async def test_what_keeps_failing_comes_back_with_what_it_needs(client: Client) -> None:
-    lacking = Lacking()
-    world = World(lacking)
-    async with watched(client, world, spent("web", "api")) as handle:
+async def test_crash_looping_instance_recovers_with_its_dependency(client: Client) -> None:
+    restart = MissingDependency()
+    fakes = FakeWatchActivities(restart)
+    async with run_watch(client, fakes, exhausted_budgets("web", "api")) as handle:
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: world.mended.count("shop-web") > 2 and world.mended.count("shop-api") > 2)
-        assert sorted(world.given_up) == ["shop-api", "shop-web"], "said once"
-        assert world.recovered_apps == []
-        lacking.there = True
-        await until(lambda: world.recovered_apps == ["shop"])
+        await until(lambda: fakes.restarted.count("shop-web") > 2 and fakes.restarted.count("shop-api") > 2)
+        assert sorted(fakes.degraded) == ["shop-api", "shop-web"], "reported once"
+        assert fakes.recovered_apps == []
+        restart.dependency_available = True
+        await until(lambda: fakes.recovered_apps == ["shop"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert (state.restarts, state.pending) == ((), ())
 
 
-async def test_what_comes_up_and_ends_again_is_not_well(client: Client) -> None:
-    world = World(well)
-    async with watched(client, world, spent("web")) as handle:
+async def test_successful_restart_alone_does_not_end_crash_loop(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds)
+    async with run_watch(client, fakes, exhausted_budgets("web")) as handle:
         await handle.signal("provider_events", died("web"))
-        await until(lambda: len(world.mended) > 2)
-    assert (world.given_up, world.recovered_apps) == (["shop-web"], [])
+        await until(lambda: len(fakes.restarted) > 2)
+    assert (fakes.degraded, fakes.recovered_apps) == (["shop-web"], [])
 
 
-async def test_a_change_gives_what_keeps_failing_another_chance(client: Client) -> None:
-    world = World(well)
-    async with watched(client, world, spent("web", ago_s=500)) as handle:
+async def test_change_resets_crash_loop_backoff(client: Client) -> None:
+    fakes = FakeWatchActivities(restart_succeeds)
+    async with run_watch(client, fakes, exhausted_budgets("web", ago_s=500)) as handle:
         await handle.signal("provider_events", died("web"))
-        await until(lambda: world.given_up == ["shop-web"])
-        await handle.signal("hold", Hold(run_id="r", components=("web",)))
-        await handle.signal("hold", Hold(run_id="r", release=True))
-        await until(lambda: world.mended == ["shop-web"])
+        await until(lambda: fakes.degraded == ["shop-web"])
+        await handle.signal("hold", WatchHold(run_id="r", components=("web",)))
+        await handle.signal("hold", WatchHold(run_id="r", release=True))
+        await until(lambda: fakes.restarted == ["shop-web"])
 
 
-async def test_a_new_run_goes_on_with_what_keeps_failing(ageing: Client) -> None:
-    world = World(Lacking())
-    async with watched(ageing, world, spent("web")) as handle:
+async def test_crash_loop_state_survives_continue_as_new(short_history_client: Client) -> None:
+    fakes = FakeWatchActivities(MissingDependency())
+    async with run_watch(short_history_client, fakes, exhausted_budgets("web")) as handle:
         await handle.signal("provider_events", died("web"))
-        await until(lambda: len(world.mended) > 1)
+        await until(lambda: len(fakes.restarted) > 1)
         assert (await handle.describe()).run_id != handle.result_run_id
-    assert world.given_up == ["shop-web"]
+    assert fakes.degraded == ["shop-web"]
 
 
-class Stubborn:
-    """Mending `old` takes no notice of its cancellation until `go`, and ends like that; all others are well."""
+class IgnoresCancellation:
+    """Restart handler that, for `old`, ignores cancellation until `go` and then returns `outcome`. Others succeed."""
 
     def __init__(self, outcome: Any) -> None:
         self._outcome = outcome
-        self.heard, self.go = asyncio.Event(), asyncio.Event()
+        self.cancel_received, self.go = asyncio.Event(), asyncio.Event()
 
-    async def __call__(self, mend: RestartInput) -> RestartResult:
-        if mend.component != "old":
+    async def __call__(self, target: RestartInput) -> RestartResult:
+        if target.component != "old":
             return RestartResult(outcome="restarted")
         try:
             while True:
                 activity.heartbeat()
                 await asyncio.sleep(0.1)
         except asyncio.CancelledError:
-            self.heard.set()
+            self.cancel_received.set()
             await self.go.wait()
             return RestartResult(outcome=self._outcome)
 
 
 @pytest.mark.parametrize("outcome", ["restarted", "failed", "gone"])
-async def test_a_change_that_begins_while_it_ends_is_watched(client: Client, outcome: Any) -> None:
-    stubborn = Stubborn(outcome)
-    world = World(stubborn)
-    async with watched(client, world) as handle:
-        await handle.signal("hold", Hold(run_id="stop", components=("db",)))
+async def test_hold_during_shutdown_resumes_watch(client: Client, outcome: Any) -> None:
+    restart = IgnoresCancellation(outcome)
+    fakes = FakeWatchActivities(restart)
+    async with run_watch(client, fakes) as handle:
+        await handle.signal("hold", WatchHold(run_id="stop", components=("db",)))
         await handle.signal("provider_events", died("old", "db"))
-        await until(lambda: world.mended == ["shop-old"])
+        await until(lambda: fakes.restarted == ["shop-old"])
         await handle.signal("end")
-        await asyncio.wait_for(stubborn.heard.wait(), 30)
-        await handle.signal("hold", Hold(run_id="deploy", components=("old", "web")))
+        await asyncio.wait_for(restart.cancel_received.wait(), 30)
+        await handle.signal("hold", WatchHold(run_id="deploy", components=("old", "web")))
         await handle.signal("provider_events", died("web", "api"))
-        stubborn.go.set()
-        await until(lambda: world.mended == ["shop-old", "shop-api"])
+        restart.go.set()
+        await until(lambda: fakes.restarted == ["shop-old", "shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [hold.run_id for hold in state.holds] == ["deploy"]
         assert [e.instance.name for e in state.pending] == ["shop-web"]
         assert [r.instance for r in state.restarts] == ["shop-api"]
-        await handle.signal("hold", Hold(run_id="deploy", release=True))
-        await until(lambda: world.mended == ["shop-old", "shop-api", "shop-web"])
-    assert world.changes == []
+        await handle.signal("hold", WatchHold(run_id="deploy", release=True))
+        await until(lambda: fakes.restarted == ["shop-old", "shop-api", "shop-web"])
+    assert fakes.changes == []
 
 
-async def test_a_change_that_begins_while_it_ends_may_be_undone(client: Client) -> None:
-    stubborn = Stubborn("failed")
-    world = World(stubborn)
-    async with watched(client, world) as handle:
+async def test_second_end_signal_stops_resumed_watch(client: Client) -> None:
+    restart = IgnoresCancellation("failed")
+    fakes = FakeWatchActivities(restart)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died("old"))
-        await until(lambda: world.mended == ["shop-old"])
+        await until(lambda: fakes.restarted == ["shop-old"])
         await handle.signal("end")
-        await asyncio.wait_for(stubborn.heard.wait(), 30)
-        await handle.signal("hold", Hold(run_id="deploy", components=("web",)))
+        await asyncio.wait_for(restart.cancel_received.wait(), 30)
+        await handle.signal("hold", WatchHold(run_id="deploy", components=("web",)))
         await handle.signal("end")
-        stubborn.go.set()
+        restart.go.set()
         await asyncio.wait_for(handle.result(), 30)
 
 
-async def test_replicas_are_restarted_in_turn(client: Client) -> None:
+async def test_restarts_replicas_one_at_a_time(client: Client) -> None:
     may_end = {f"shop-{name}-{replica}": asyncio.Event() for name in ("web", "api") for replica in (0, 1)}
 
-    async def slow(mend: RestartInput) -> RestartResult:
-        await may_end[mend.instance].wait()
+    async def slow(target: RestartInput) -> RestartResult:
+        await may_end[target.instance].wait()
         return RestartResult(outcome="restarted")
 
-    world = World(slow)
-    async with watched(client, world) as handle:
-        asked = asyncio.create_task(handle.execute_update("restart", RestartRequest(), result_type=int))
-        await until(lambda: len(world.mended) == 2)
-        assert sorted(world.mended) == ["shop-api-0", "shop-web-0"], "components side by side"
+    fakes = FakeWatchActivities(slow)
+    async with run_watch(client, fakes) as handle:
+        update = asyncio.create_task(handle.execute_update("restart", RestartRequest(), result_type=int))
+        await until(lambda: len(fakes.restarted) == 2)
+        assert sorted(fakes.restarted) == ["shop-api-0", "shop-web-0"], "components restart concurrently"
         may_end["shop-web-0"].set()
-        await until(lambda: len(world.mended) == 3)
-        assert world.mended[2] == "shop-web-1", "and api-1 not before api-0 is there"
+        await until(lambda: len(fakes.restarted) == 3)
+        assert fakes.restarted[2] == "shop-web-1", "api-1 must wait for api-0"
         for each in may_end.values():
             each.set()
-        assert await asyncio.wait_for(asked, 30) == 4
+        assert await asyncio.wait_for(update, 30) == 4
 
 
-async def test_after_a_replica_that_does_not_come_up_no_other_is_stopped(client: Client) -> None:
-    async def broken(mend: RestartInput) -> RestartResult:
-        return RestartResult(outcome="failed" if mend.component == "web" else "restarted", detail="it is broken")
+async def test_rolling_restart_stops_at_first_failed_replica(client: Client) -> None:
+    async def broken(target: RestartInput) -> RestartResult:
+        return RestartResult(outcome="failed" if target.component == "web" else "restarted", detail="it is broken")
 
-    world = World(broken)
-    async with watched(client, world) as handle:
+    fakes = FakeWatchActivities(broken)
+    async with run_watch(client, fakes) as handle:
         with pytest.raises(WorkflowUpdateFailedError) as refused:
             await handle.execute_update("restart", RestartRequest())
-        assert "shop-web-0 did not come up again: it is broken" in str(refused.value.cause)
-    assert sorted(world.mended) == ["shop-api-0", "shop-api-1", "shop-web-0"]
+        assert "shop-web-0 failed to restart: it is broken" in str(refused.value.cause)
+    assert sorted(fakes.restarted) == ["shop-api-0", "shop-api-1", "shop-web-0"]
 
 
-async def test_it_ends_while_it_mends(client: Client) -> None:
-    async def never(mend: RestartInput) -> RestartResult:
+async def test_ends_during_restart(client: Client) -> None:
+    async def never(target: RestartInput) -> RestartResult:
         while True:
             activity.heartbeat()
             await asyncio.sleep(0.1)
 
-    world = World(never)
-    async with watched(client, world) as handle:
+    fakes = FakeWatchActivities(never)
+    async with run_watch(client, fakes) as handle:
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: len(world.mended) == 2)
-    assert world.given_up == []
+        await until(lambda: len(fakes.restarted) == 2)
+    assert fakes.degraded == []

@@ -1,4 +1,4 @@
-"""Where a provider is followed, and for how long. Whoever follows it is played."""
+"""Which node `ProviderWatch` follows a provider on, and for how long. The activity is faked."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -9,39 +9,40 @@ from temporalio import activity
 from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.worker import Worker
 
-from activities.errors import FailureInterceptor
-from activities.heartbeat import heartbeating
-from activities.options import QUEUE, watches_queue
-from iarnet.models.activity_io import FollowInput, ProviderEventBatch, ProviderWatchState
+from activities.errors import ActivityFailureInterceptor
+from activities.heartbeat import auto_heartbeat
+from activities.options import SHARED_TASK_QUEUE, watch_task_queue
+from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
 from iarnet.models.provider import ProviderInfo
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
+from iarnet.models.watch_state import ProviderWatchState
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.e2e import harness
-from workers.recovery.startup_sweep import watch_provider
-from workers.registry import WORKFLOWS
-from workers.sandbox import runner
+from workers.recovery.startup_sweep import ensure_provider_watch
+from workers.sandbox import create_workflow_runner
+from workflows.registry import WORKFLOWS
 
 
-class Node:
-    """Follows until it is told to stop, after as many `mistakes`. Told so, it stops once it `may_stop`."""
+class FakeNode:
+    """A node whose `follow_provider` fails `failures` times and then runs until cancelled and `may_stop` is set."""
 
-    def __init__(self, name: str, mistakes: int = 0) -> None:
+    def __init__(self, name: str, failures: int = 0) -> None:
         self.name = name
-        self.followed: list[FollowInput] = []
-        self.told = False
+        self.followed: list[FollowProviderInput] = []
+        self.cancelled = False
         self.may_stop = asyncio.Event()
         self.may_stop.set()
-        self._mistakes = mistakes
+        self._failures = failures
 
     @activity.defn
-    async def follow_provider(self, attach: FollowInput) -> None:
-        self.followed.append(attach)
-        if len(self.followed) <= self._mistakes:
-            raise RuntimeError("a mistake of ours")
-        async with heartbeating():
+    async def follow_provider(self, request: FollowProviderInput) -> None:
+        self.followed.append(request)
+        if len(self.followed) <= self._failures:
+            raise RuntimeError("a bug")
+        async with auto_heartbeat():
             try:
                 await asyncio.Event().wait()
             finally:
-                self.told = True
+                self.cancelled = True
                 await self.may_stop.wait()
 
 
@@ -51,16 +52,20 @@ async def list_provider_apps(provider_id: str) -> list[str]:
 
 
 @asynccontextmanager
-async def working(client: Client, *nodes: Node) -> AsyncIterator[None]:
-    failures = FailureInterceptor(SealedSecrets(MemoryRows(), b"k" * 32))
+async def run_workers(client: Client, *nodes: FakeNode) -> AsyncIterator[None]:
+    failures = ActivityFailureInterceptor(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32))
     workers = [
         Worker(
-            client, task_queue=QUEUE, workflows=WORKFLOWS, activities=[list_provider_apps], workflow_runner=runner()
+            client,
+            task_queue=SHARED_TASK_QUEUE,
+            workflows=WORKFLOWS,
+            activities=[list_provider_apps],
+            workflow_runner=create_workflow_runner(),
         ),
         *(
             Worker(
                 client,
-                task_queue=watches_queue(node.name),
+                task_queue=watch_task_queue(node.name),
                 activities=[node.follow_provider],
                 interceptors=[failures],
             )
@@ -75,9 +80,9 @@ async def working(client: Client, *nodes: Node) -> AsyncIterator[None]:
         await asyncio.gather(*tasks)
 
 
-async def attached(client: Client, home: str, *, added: bool = False) -> WorkflowHandle[Any, Any]:
-    """As a node of that name attaches it."""
-    await watch_provider(client, ProviderInfo(id="one", name="One", type="memory", home=home), added=added)
+async def attach_provider(client: Client, home: str, *, added: bool = False) -> WorkflowHandle[Any, Any]:
+    """Attach the provider as node `home` would, and return the watch's handle."""
+    await ensure_provider_watch(client, ProviderInfo(id="one", name="One", type="memory", home=home), added=added)
     return client.get_workflow_handle("provider.one")
 
 
@@ -93,74 +98,74 @@ async def end(watch: WorkflowHandle[Any, Any]) -> None:
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    await asyncio.to_thread(harness.until, condition, "the provider is followed there", 30)
+    await asyncio.to_thread(harness.until, condition, "the node follows the provider", 30)
 
 
-async def test_a_node_under_another_name_hears_its_provider_again(client: Client) -> None:
-    """Nobody polls the queue of the former name any more."""
-    node = Node("new")
-    async with working(client, node):
-        watch = await attached(client, "old")
+async def test_renamed_node_follows_its_provider_again(client: Client) -> None:
+    """No worker polls the task queue of the old name anymore."""
+    node = FakeNode("new")
+    async with run_workers(client, node):
+        watch = await attach_provider(client, "old")
         await state(watch)
-        await attached(client, "new")
+        await attach_provider(client, "new")
         await until(lambda: len(node.followed) == 1)
         assert (await state(watch)).home == "new"
-        await attached(client, "new")
+        await attach_provider(client, "new")
         await end(watch)
     assert len(node.followed) == 1
 
 
-async def test_a_watch_that_knows_its_node_is_not_woken_at_each_start(client: Client) -> None:
-    node = Node("here")
-    async with working(client, node):
-        watch = await attached(client, "here")
+async def test_node_restart_does_not_signal_unchanged_watch(client: Client) -> None:
+    node = FakeNode("here")
+    async with run_workers(client, node):
+        watch = await attach_provider(client, "here")
         await until(lambda: len(node.followed) == 1)
         before = (await watch.describe()).history_length
-        await attached(client, "here")
+        await attach_provider(client, "here")
         assert (await watch.describe()).history_length == before
         await end(watch)
 
 
-async def test_where_it_was_followed_it_is_no_more_and_what_was_heard_is_known(client: Client) -> None:
-    old, new = Node("old"), Node("new")
-    async with working(client, old, new):
-        watch = await attached(client, "old")
+async def test_moves_to_new_home_node_with_cursor_and_status(client: Client) -> None:
+    old, new = FakeNode("old"), FakeNode("new")
+    async with run_workers(client, old, new):
+        watch = await attach_provider(client, "old")
         await until(lambda: len(old.followed) == 1)
         await watch.signal("provider_events", ProviderEventBatch(provider_id="one", cursor=5, status="unreachable"))
-        await attached(client, "new")
-        await until(lambda: old.told and len(new.followed) == 1)
+        await attach_provider(client, "new")
+        await until(lambda: old.cancelled and len(new.followed) == 1)
         assert new.followed[0].cursor == 5
         assert (await state(watch)).status == "unreachable"
         await end(watch)
 
 
-async def test_one_that_is_attached_again_as_its_watch_ends_is_watched(client: Client) -> None:
-    node = Node("here")
+async def test_provider_reattached_during_shutdown_is_watched(client: Client) -> None:
+    node = FakeNode("here")
     node.may_stop.clear()
-    async with working(client, node):
-        watch = await attached(client, "here")
+    async with run_workers(client, node):
+        watch = await attach_provider(client, "here")
         await until(lambda: len(node.followed) == 1)
         await watch.signal("end")
-        await until(lambda: node.told)
-        await attached(client, "here", added=True)
+        await until(lambda: node.cancelled)
+        await attach_provider(client, "here", added=True)
         node.may_stop.set()
         await until(lambda: len(node.followed) == 2)
         await end(watch)
 
 
-async def test_one_that_was_removed_and_attached_unheard_is_watched(client: Client) -> None:
-    node = Node("here")
-    watch = await attached(client, "here")
+async def test_provider_removed_and_reattached_without_workers_is_watched(client: Client) -> None:
+    node = FakeNode("here")
+    watch = await attach_provider(client, "here")
     await watch.signal("end")
-    await attached(client, "here", added=True)
-    async with working(client, node):
+    await attach_provider(client, "here", added=True)
+    async with run_workers(client, node):
         await until(lambda: bool(node.followed))
         await end(watch)
 
 
-async def test_no_number_of_errors_ends_a_watch(client: Client) -> None:
-    node = Node("here", mistakes=4)
-    async with working(client, node):
-        watch = await attached(client, "here")
+async def test_activity_errors_never_end_watch(client: Client) -> None:
+    node = FakeNode("here", failures=4)
+    async with run_workers(client, node):
+        watch = await attach_provider(client, "here")
         await until(lambda: len(node.followed) == 5)
         await end(watch)

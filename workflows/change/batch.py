@@ -1,4 +1,4 @@
-"""A run's side of a batch: one activity, which tells what becomes of its operations."""
+"""Workflow side of a batch: one activity that executes many operations and signals their progress."""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -6,38 +6,44 @@ from contextlib import suppress
 from temporalio import workflow
 from temporalio.exceptions import ActivityError
 
-from activities.batch import Batching
-from activities.options import BATCH
-from iarnet.models.activity_io import BatchProgress, OperationBatch, OperationInput, Step
+from activities.batch import BatchActivities
+from activities.options import BATCH_OPTIONS
+from iarnet.models.activity_io import BatchProgress, BatchStep, OperationBatch, OperationInput
 
 
-async def attempt(effects: Sequence[OperationInput], hear: Callable[[Step], None], *, undoing: bool) -> None:
-    """Until the activity is over, in whichever way: what `hear` has not been told the end of is open still."""
+async def run_batch(
+    inputs: Sequence[OperationInput], on_step: Callable[[BatchStep], None], *, rolling_back: bool
+) -> None:
+    """Run the operations as one batch activity and pass each progress step to `on_step`.
 
-    def heard(news: BatchProgress) -> None:
-        for step in news.steps:
-            hear(step)
+    Returns when the activity ends, even if it fails. An operation for which `on_step` got no final step is
+    unfinished.
+    """
 
-    # A name of its own: one that was given up may go on telling for a moment.
+    def on_progress(progress: BatchProgress) -> None:
+        for step in progress.steps:
+            on_step(step)
+
+    # The signal name is unique per batch, because an abandoned attempt may keep signaling briefly.
     batch = OperationBatch(
-        operations=tuple(effects), signal=f"batch.{workflow.uuid4().hex[:8]}", rolling_back=undoing
+        operations=tuple(inputs), signal=f"batch.{workflow.uuid4().hex[:8]}", rolling_back=rolling_back
     )
-    queue = effects[0].operation.queue
-    workflow.set_signal_handler(batch.signal, heard)
+    queue = inputs[0].operation.queue
+    workflow.set_signal_handler(batch.signal, on_progress)
     with suppress(ActivityError):
-        heard(
+        on_progress(
             await workflow.execute_activity_method(
-                Batching.execute_batch, batch, task_queue=queue, summary=_summary(effects), **BATCH
+                BatchActivities.execute_batch, batch, task_queue=queue, summary=_summarize(inputs), **BATCH_OPTIONS
             )
         )
     workflow.set_signal_handler(batch.signal, None)
 
 
-def _summary(effects: Sequence[OperationInput]) -> str:
-    operations = [effect.operation for effect in effects if effect.operation.instance]
+def _summarize(inputs: Sequence[OperationInput]) -> str:
+    operations = [each.operation for each in inputs if each.operation.instance]
     if not operations:
-        return f"pull {len(effects)} images"
+        return f"pull {len(inputs)} images"
     verb = "remove" if operations[0].kind == "remove" else "deploy"
     first, *others = dict.fromkeys(operation.component for operation in operations)
-    of = f"{first} and {len(others)} more" if others else first
-    return f"{verb} {len({operation.instance for operation in operations})} instances of {of}"
+    components = f"{first} and {len(others)} more" if others else first
+    return f"{verb} {len({operation.instance for operation in operations})} instances of {components}"

@@ -1,4 +1,4 @@
-"""Carrying out a plan: each operation starts as soon as everything it stands behind has ended well."""
+"""Plan execution: each operation starts as soon as all of its dependencies have succeeded."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -7,20 +7,20 @@ from typing import Any
 from temporalio import workflow
 from temporalio.exceptions import is_cancelled_exception
 
-from activities.builds import Building
-from activities.errors import failure_of
-from activities.instances import Deploying
-from activities.options import BUILD, DEPLOY, REMOVE, Options, undoing
-from iarnet.errors import error_from
-from iarnet.models.activity_io import OperationInput, Step, StepState
+from activities.builds import BuildActivities
+from activities.errors import to_failure
+from activities.instances import InstanceActivities
+from activities.options import BUILD_OPTIONS, DEPLOY_OPTIONS, REMOVE_OPTIONS, ActivityOptions, with_rollback_deadline
+from iarnet.errors import error_from_details
+from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
+from iarnet.models.deployment import ComponentPhase
 from iarnet.models.plan import Operation, Plan
-from iarnet.models.workflow_io import ComponentPhase
-from workflows.change.batch import attempt
-from workflows.runtime.activity_calls import on_node
+from workflows.change.batch import run_batch
+from workflows.runtime.activity_calls import execute_on_node
 
-OnPhase = Callable[[Operation, ComponentPhase], None]
+PhaseCallback = Callable[[Operation, ComponentPhase], None]
 
-_BEGUN: dict[str, ComponentPhase] = {
+_START_PHASES: dict[str, ComponentPhase] = {
     "build": "building",
     "pull": "pulling",
     "serve": "starting",
@@ -32,132 +32,143 @@ _BEGUN: dict[str, ComponentPhase] = {
 }
 
 
-class Execution:
-    """One pass over a plan. `begun` holds the IDs of what was begun, `failed` the operations that failed and may have
-    left something, in their order; `ends` all that have ended, and whether well.
+class PlanExecutor:
+    """Executes a plan once.
 
-    `undoing`: the plan takes a change back. One failure then keeps nothing from the rest but what stands behind it,
-    and each operation has a deadline instead of a number of attempts.
+    With `rolling_back`, a failure blocks only the operations that depend on it, and each operation is retried until a
+    deadline instead of for a number of attempts.
+
+    Attributes:
+        started: IDs of the operations that were started.
+        failed: Operations that failed and may have left something behind, in order of failure.
+        results: Each finished operation, with whether it succeeded.
     """
 
     def __init__(
-        self, plan: Plan, deployment_id: str, epoch: int, on_phase: OnPhase, *, undoing: bool = False
+        self, plan: Plan, deployment_id: str, epoch: int, on_phase: PhaseCallback, *, rolling_back: bool = False
     ) -> None:
         self.plan = plan
         self._deployment_id = deployment_id
         self._epoch = epoch
         self._on_phase = on_phase
-        self._undoing = undoing
+        self._rolling_back = rolling_back
         self._operations = {op.id: op for op in plan.operations}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._batches: dict[str, asyncio.Task[None]] = {}
-        self._states: dict[str, StepState] = {}
+        self._states: dict[str, BatchStepState] = {}
         self._failure: BaseException | None = None
-        self.begun: set[str] = set()
+        self.started: set[str] = set()
         self.failed: list[Operation] = []
-        self.ends: list[tuple[Operation, bool]] = []
+        self.results: list[tuple[Operation, bool]] = []
 
     async def run(self) -> None:
-        """Raises the first failure, once everything that had begun has ended: nothing goes on behind its back.
+        """Execute the plan and raise the first failure, but only after all started operations have ended.
 
-        What has begun is let finish, so that a retry finds it done; what has not begun does not begin. Cancelled, it
-        cancels what runs and waits for that, too.
+        After a failure, started operations are allowed to finish so that a retry finds them done, and no new ones
+        start. On cancellation, running operations are cancelled and awaited.
         """
         batches = self.plan.batches
         self._batches = {
-            id: task for ids in batches for task in [asyncio.create_task(self._batch(ids))] for id in ids
+            id: task for ids in batches for task in [asyncio.create_task(self._run_batch(ids))] for id in ids
         }
-        self._tasks = {op.id: asyncio.create_task(self._alone(op)) for op in self.plan.operations}
+        self._tasks = {op.id: asyncio.create_task(self._run_operation(op)) for op in self.plan.operations}
         await asyncio.gather(*self._tasks.values(), *dict.fromkeys(self._batches.values()), return_exceptions=True)
         if self._failure:
             raise self._failure
 
     @property
-    def missing(self) -> list[Operation]:
-        """What has not ended well."""
+    def unfinished(self) -> list[Operation]:
+        """Operations that have not succeeded."""
         return [op for op in self.plan.operations if self._states.get(op.id) != "done"]
 
-    async def _batch(self, ids: Sequence[str]) -> None:
+    async def _run_batch(self, ids: Sequence[str]) -> None:
         operations = [self._operations[id] for id in ids]
-        if await self._may_begin([id for op in operations for id in op.after if id not in ids]):
-            self.begun.update(ids)  # which of them were is not known of one that is cut short
-            await attempt([self._effect(op) for op in operations], self._hear, undoing=self._undoing)
+        if await self._await_dependencies([id for op in operations for id in op.after if id not in ids]):
+            self.started.update(ids)  # if the batch is interrupted, any of them may have started
+            await run_batch(
+                [self._activity_input(op) for op in operations], self._on_batch_step, rolling_back=self._rolling_back
+            )
 
-    def _hear(self, step: Step) -> None:
+    def _on_batch_step(self, step: BatchStep) -> None:
         operation = self._operations[step.operation]
         if self._states.get(operation.id) in ("done", "failed"):
             return
         if step.state == "started":
-            self._begin(operation)
+            self._mark_started(operation)
         else:
-            self._end(operation, error_from(step.failure.model_dump()) if step.failure else None)
+            self._mark_finished(operation, error_from_details(step.failure.model_dump()) if step.failure else None)
 
-    async def _alone(self, operation: Operation) -> None:
-        """Unless its batch has brought it to an end. What that has begun is finished, whatever else has failed."""
+    async def _run_operation(self, operation: Operation) -> None:
+        """Run an operation as its own activity, unless its batch has finished it.
+
+        An operation that the batch started is completed even if another one has failed.
+        """
         if batch := self._batches.get(operation.id):
             await workflow.wait([batch])
         state = self._states.get(operation.id)
-        if not (state == "started" if state else await self._may_begin(operation.after)):
+        if not (state == "started" if state else await self._await_dependencies(operation.after)):
             return
-        self._begin(operation)
+        self._mark_started(operation)
         try:
-            await self._carry_out(operation)
+            await self._execute(operation)
         except (Exception, asyncio.CancelledError) as error:
-            # Also when it was cancelled: whoever waits for this one must not wait for ever.
-            self._end(operation, error)
+            # Includes cancellation, so that dependent operations do not wait forever.
+            self._mark_finished(operation, error)
         else:
-            self._end(operation)
+            self._mark_finished(operation)
 
-    async def _may_begin(self, after: Sequence[str]) -> bool:
-        # No deadline of its own: each operation that it waits for has one. And no condition: all of those that wait
-        # would be asked after each event.
-        if before := [self._tasks[id] for id in dict.fromkeys(after) if id in self._tasks]:
-            await workflow.wait(before)
-        stopped = self._failure is not None and not self._undoing
+    async def _await_dependencies(self, after: Sequence[str]) -> bool:
+        # No timeout is needed, because every dependency has one. `wait_condition` is avoided because it would
+        # evaluate the condition of every waiting operation after each event.
+        if dependencies := [self._tasks[id] for id in dict.fromkeys(after) if id in self._tasks]:
+            await workflow.wait(dependencies)
+        stopped = self._failure is not None and not self._rolling_back
         return not stopped and all(self._states.get(id) == "done" for id in after)
 
-    def _begin(self, operation: Operation) -> None:
-        self.begun.add(operation.id)
+    def _mark_started(self, operation: Operation) -> None:
+        self.started.add(operation.id)
         self._states[operation.id] = "started"
-        self._on_phase(operation, _BEGUN[operation.kind])
+        self._on_phase(operation, _START_PHASES[operation.kind])
 
-    def _end(self, operation: Operation, error: BaseException | None = None) -> None:
+    def _mark_finished(self, operation: Operation, error: BaseException | None = None) -> None:
         self._states[operation.id] = "done" if error is None else "failed"
-        self.ends.append((operation, error is None))
+        self.results.append((operation, error is None))
         if error is None:
-            self._on_phase(operation, _ended(operation))
+            self._on_phase(operation, _final_phase(operation))
             return
         self._failure = self._failure or error
         if not is_cancelled_exception(error):
-            if failure_of(error).code != "SpecMismatch":  # what is not ours is not ours to remove
+            if to_failure(error).code != "SpecMismatch":  # never remove an unmanaged container
                 self.failed.append(operation)
             self._on_phase(operation, "failed")
 
-    async def _carry_out(self, operation: Operation) -> None:
+    async def _execute(self, operation: Operation) -> None:
         if operation.kind == "commit":
             return
-        method, options = _METHODS[operation.kind]
-        options = undoing(options) if self._undoing else options
-        await on_node(operation.queue, method, self._effect(operation), summary=_summary(operation), options=options)
+        method, options = _ACTIVITIES[operation.kind]
+        options = with_rollback_deadline(options) if self._rolling_back else options
+        await execute_on_node(
+            operation.queue, method, self._activity_input(operation), summary=_summarize(operation), options=options
+        )
 
-    def _effect(self, operation: Operation) -> OperationInput:
+    def _activity_input(self, operation: Operation) -> OperationInput:
         return OperationInput(
             app=self.plan.app, deployment_id=self._deployment_id, epoch=self._epoch, operation=operation
         )
 
 
-_METHODS: dict[str, tuple[Any, Options]] = {
-    "build": (Building.build_image, BUILD),
-    "pull": (Deploying.pull_image, DEPLOY),
-    "serve": (Deploying.serve_app, REMOVE),
-    "deploy": (Deploying.deploy_instance, DEPLOY),
-    "ready": (Deploying.await_instance, DEPLOY),
-    "remove": (Deploying.remove_instance, REMOVE),
-    "release": (Deploying.release_provider, REMOVE),
+_ACTIVITIES: dict[str, tuple[Any, ActivityOptions]] = {
+    "build": (BuildActivities.build_image, BUILD_OPTIONS),
+    "pull": (InstanceActivities.pull_image, DEPLOY_OPTIONS),
+    "serve": (InstanceActivities.serve_app, REMOVE_OPTIONS),
+    "deploy": (InstanceActivities.deploy_instance, DEPLOY_OPTIONS),
+    "ready": (InstanceActivities.await_instance, DEPLOY_OPTIONS),
+    "remove": (InstanceActivities.remove_instance, REMOVE_OPTIONS),
+    "release": (InstanceActivities.release_provider, REMOVE_OPTIONS),
 }
 
 
-def _ended(operation: Operation) -> ComponentPhase:
+def _final_phase(operation: Operation) -> ComponentPhase:
     if operation.kind in ("remove", "release"):
         return "removed"
     if operation.kind in ("build", "pull"):
@@ -165,7 +176,7 @@ def _ended(operation: Operation) -> ComponentPhase:
     return "completed" if operation.until == "completed" else "healthy"
 
 
-def _summary(operation: Operation) -> str:
-    what = operation.instance or operation.provider_id or operation.component
+def _summarize(operation: Operation) -> str:
+    target = operation.instance or operation.provider_id or operation.component
     reason = f" ({operation.reason})" if operation.reason else ""
-    return f"{operation.kind} {what}{reason}"
+    return f"{operation.kind} {target}{reason}"

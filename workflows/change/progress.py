@@ -1,15 +1,21 @@
-"""How a change tells its story: the query, and the table in the web UI."""
+"""Progress of a change, for the `progress` query and the details table in the Temporal web UI."""
 
 import re
 from collections.abc import Iterable
 
 from temporalio import workflow
 
+from iarnet.models.deployment import (
+    ComponentPhase,
+    ComponentProgress,
+    DeploymentFailure,
+    DeploymentProgress,
+    DeploymentStatus,
+)
 from iarnet.models.plan import Operation, Plan
-from iarnet.models.workflow_io import ComponentPhase, ComponentProgress, DeploymentStatus, Failure, Progress
-from iarnet.planning.progress import Phases
+from iarnet.planning.progress import ComponentProgressTable
 
-_MARK: dict[ComponentPhase, str] = {
+_PHASE_ICONS: dict[ComponentPhase, str] = {
     "healthy": "✅",
     "completed": "✅",
     "kept": "✅",
@@ -17,87 +23,96 @@ _MARK: dict[ComponentPhase, str] = {
     "rolled-back": "↩️",
 }
 
-_GAP = "\u00a0" * 4
+_CELL_PADDING = "\u00a0" * 4
 
 
-class Story:
+class ProgressTracker:
+    """Tracks the progress of a change and publishes it as the workflow's current details."""
+
     def __init__(self, app: str) -> None:
-        self.progress = Progress(app=app)
-        self._phases = Phases()
-        self._lines: dict[str, tuple[ComponentProgress, str]] = {}
+        self.progress = DeploymentProgress(app=app)
+        self._phases = ComponentProgressTable()
+        self._row_cache: dict[str, tuple[ComponentProgress, str]] = {}
 
-    def step(self, step: str) -> None:
-        self._become(step=step)
+    def set_step(self, step: str) -> None:
+        """Set the current step, such as "planning"."""
+        self._update(step=step)
 
-    def began(self, deployment_id: str) -> None:
-        self._become(deployment_id=deployment_id)
+    def set_deployment_id(self, deployment_id: str) -> None:
+        """Record the ID of the deployment."""
+        self._update(deployment_id=deployment_id)
 
-    def planned(self, plan: Plan) -> None:
-        self._phases = Phases(plan.operations, plan.kept)
-        self._become(revision=plan.revision, components=self._phases.rows)
+    def set_plan(self, plan: Plan) -> None:
+        """Reset the component rows from a new plan."""
+        self._phases = ComponentProgressTable(plan.operations, plan.kept)
+        self._update(revision=plan.revision, components=self._phases.rows)
 
-    def phase(self, operation: Operation, phase: ComponentPhase) -> None:
-        self._phases.hear(operation, phase)
-        self._become(components=self._phases.rows)
+    def record_phase(self, operation: Operation, phase: ComponentPhase) -> None:
+        """Update a component's row when one of its operations enters `phase`."""
+        self._phases.record(operation, phase)
+        self._update(components=self._phases.rows)
 
-    def undone(self, operation: Operation, phase: ComponentPhase) -> None:
-        self._phases.hear_undone(operation, phase)
-        self._become(components=self._phases.rows)
+    def record_rollback_phase(self, operation: Operation, phase: ComponentPhase) -> None:
+        """Update a component's row when one of its rollback operations enters `phase`."""
+        self._phases.record_rollback(operation, phase)
+        self._update(components=self._phases.rows)
 
-    def left(self, rollback_leftovers: tuple[str, ...]) -> None:
-        """What is there still, or again not, although the change was undone."""
-        self._become(rollback_leftovers=rollback_leftovers)
+    def set_rollback_leftovers(self, rollback_leftovers: tuple[str, ...]) -> None:
+        """Record the effects that the rollback did not revert."""
+        self._update(rollback_leftovers=rollback_leftovers)
 
-    def ending(self, status: DeploymentStatus, failure: Failure | None) -> Progress:
-        """What is to be recorded, while nobody is told yet."""
+    def preview_result(self, status: DeploymentStatus, failure: DeploymentFailure | None) -> DeploymentProgress:
+        """Return the final progress for the store, without exposing it to queries yet."""
         return self.progress.model_copy(update={"status": status, "failure": failure, "step": ""})
 
-    def ended(self, status: DeploymentStatus, failure: Failure | None) -> None:
-        """With the run itself: whoever hears of it may start the next change."""
-        self._become(status=status, failure=failure, step="")
+    def set_result(self, status: DeploymentStatus, failure: DeploymentFailure | None) -> None:
+        """Publish the final status. Call this last: a client that sees it may start the next change."""
+        self._update(status=status, failure=failure, step="")
 
-    def failed(self, failure: Failure) -> None:
-        self._become(failure=failure)
+    def set_failure(self, failure: DeploymentFailure) -> None:
+        """Publish the failure while compensation is still running."""
+        self._update(failure=failure)
 
-    def _become(self, **changes: object) -> None:
+    def _update(self, **changes: object) -> None:
         self.progress = self.progress.model_copy(update=changes)
-        workflow.set_current_details(_details(self.progress, map(self._line, self.progress.components)))
+        workflow.set_current_details(
+            _render_details(self.progress, map(self._render_component, self.progress.components))
+        )
 
-    def _line(self, row: ComponentProgress) -> str:
-        """Made once: each step shows all components anew, of which one has changed."""
-        known, line = self._lines.get(row.component, (None, ""))
-        if known is not row:
-            state = f"{_MARK.get(row.phase, '⏳')}\u00a0{row.phase}"
-            line = _cells(row.component, state, row.detail, row.provider_id)
-            self._lines[row.component] = row, line
+    def _render_component(self, row: ComponentProgress) -> str:
+        """Render a table row. Cached, because each update renders all rows but changes only one."""
+        cached, line = self._row_cache.get(row.component, (None, ""))
+        if cached is not row:
+            state = f"{_PHASE_ICONS.get(row.phase, '⏳')}\u00a0{row.phase}"
+            line = _render_row(row.component, state, row.detail, row.provider_id)
+            self._row_cache[row.component] = row, line
         return line
 
 
-def _details(progress: Progress, rows: Iterable[str]) -> str:
-    """Markdown for the web UI; `rows` are of its components."""
+def _render_details(progress: DeploymentProgress, rows: Iterable[str]) -> str:
+    """Render the progress as Markdown for the Temporal web UI, given the rendered component rows."""
     lines = [f"**{progress.app}** revision {progress.revision or '–'}: {progress.step or progress.status}", ""]
     if progress.failure:
-        told = (_plain(progress.failure.message), _plain(progress.failure.hint))
-        lines += [f"**{progress.failure.code}**: {told[0]}", "", told[1], ""]
+        escaped = (_escape_markdown(progress.failure.message), _escape_markdown(progress.failure.hint))
+        lines += [f"**{progress.failure.code}**: {escaped[0]}", "", escaped[1], ""]
         lines += ["```", *progress.failure.log[-15:], "```", ""] if progress.failure.log else []
     if progress.rollback_leftovers:
-        lines += [*(f"- not undone: {what}" for what in progress.rollback_leftovers), ""]
+        lines += [*(f"- not rolled back: {leftover}" for leftover in progress.rollback_leftovers), ""]
     if progress.components:
-        lines += [_cells("component", "state", "because", "on"), "|---" * 4 + "|"]
+        lines += [_render_row("component", "state", "reason", "provider"), "|---" * 4 + "|"]
         lines += rows
     return "\n".join(lines)
 
 
-def _plain(text: str) -> str:
-    """As it stands there, but for what is code already: the web UI takes `--set` for a dash, `MAIL_TOKEN` for slanted
-    letters."""
+def _escape_markdown(text: str) -> str:
+    """Escape Markdown outside code spans. The web UI would render `--set` as a dash and `MAIL_TOKEN` in italics."""
     parts = text.split("`")
-    return "`".join(part if n % 2 else _MARKS.sub(r"\\\g<0>", part) for n, part in enumerate(parts))
+    return "`".join(part if n % 2 else _MARKDOWN_SYNTAX.sub(r"\\\g<0>", part) for n, part in enumerate(parts))
 
 
-_MARKS = re.compile(r"[-_*<>|~\[\]#]")
+_MARKDOWN_SYNTAX = re.compile(r"[-_*<>|~\[\]#]")
 
 
-def _cells(*texts: str) -> str:
-    """The web UI draws tables without any space between the columns, so each cell brings its own."""
-    return "|" + "|".join(f" {text}{_GAP} " for text in texts) + "|"
+def _render_row(*texts: str) -> str:
+    """Render a table row with padded cells, because the web UI puts no space between columns."""
+    return "|" + "|".join(f" {text}{_CELL_PADDING} " for text in texts) + "|"

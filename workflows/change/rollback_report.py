@@ -1,37 +1,44 @@
-"""What is left of a change that was undone, in words."""
+"""Descriptions of the effects that a rollback did not revert."""
 
 from iarnet.models.plan import Operation
-from workflows.change.executor import Execution
+from workflows.change.executor import PlanExecutor
 
 
-def left(done: Execution | None, undo: Execution | None) -> tuple[str, ...]:
-    """Effects that last, and what undoing has not come to. `undo` None: there was not even a plan for it."""
-    if done is None:
+def list_rollback_leftovers(forward: PlanExecutor | None, rollback: PlanExecutor | None) -> tuple[str, ...]:
+    """List a change's irreversible effects and the rollback operations that did not complete.
+
+    Args:
+        forward: Executor of the change, or None if execution never started.
+        rollback: Executor of the rollback, or None if the rollback could not be planned.
+    """
+    if forward is None:
         return ()
-    lasting = [each.description for each in done.plan.irreversible_effects if each.operation in done.begun]
-    if undo is None:
-        begun = [operation for operation in done.plan.operations if operation.id in done.begun]
-        return _each(*lasting, *map(_stands, begun))
-    stranded = [each.description for each in undo.plan.irreversible_effects]
-    return _each(*lasting, *stranded, *map(_lacks, undo.missing))
+    irreversible = [
+        each.description for each in forward.plan.irreversible_effects if each.operation in forward.started
+    ]
+    if rollback is None:
+        started = [operation for operation in forward.plan.operations if operation.id in forward.started]
+        return _deduplicate(*irreversible, *map(_describe_unreverted, started))
+    stranded = [each.description for each in rollback.plan.irreversible_effects]
+    return _deduplicate(*irreversible, *stranded, *map(_describe_unfinished, rollback.unfinished))
 
 
-def _each(*words: str) -> tuple[str, ...]:
-    """Once, in their order."""
-    return tuple(dict.fromkeys(word for word in words if word))
+def _deduplicate(*descriptions: str) -> tuple[str, ...]:
+    """Drop empty and duplicate descriptions, preserving order."""
+    return tuple(dict.fromkeys(text for text in descriptions if text))
 
 
-def _stands(operation: Operation) -> str:
+def _describe_unreverted(operation: Operation) -> str:
     if operation.kind in ("deploy", "ready"):
-        return f"{operation.instance}, which may be there"
-    return f"{operation.instance}, which may be gone" if operation.kind == "remove" else ""
+        return f"{operation.instance} (may have been created)"
+    return f"{operation.instance} (may have been removed)" if operation.kind == "remove" else ""
 
 
-def _lacks(operation: Operation) -> str:
+def _describe_unfinished(operation: Operation) -> str:
     if operation.kind in ("deploy", "ready"):
-        return f"{operation.instance}, which is not there again"
+        return f"{operation.instance} (not restored)"
     if operation.kind == "remove":
-        return f"{operation.instance}, which may be there still"
+        return f"{operation.instance} (may not have been removed)"
     if operation.kind == "serve":
-        return f"what the gateway beside {operation.provider_id} listens for"
+        return f"the gateway listeners on {operation.provider_id}"
     return f"the network on {operation.provider_id}" if operation.kind == "release" else ""

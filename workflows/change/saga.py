@@ -1,6 +1,6 @@
-"""The one way in which an application changes: plan, hold the watch, execute, record; or compensate.
+"""The saga behind every change to an application: plan, hold the health watch, execute, record, or compensate.
 
-`DeployApp`, `StopApp` and `DeleteApp` are thin types over it, so that a run says in its type what it is for.
+`DeployApp`, `StopApp` and `DeleteApp` are thin wrappers, so that the workflow type shows the purpose of a run.
 """
 
 import asyncio
@@ -10,286 +10,316 @@ from datetime import datetime
 from temporalio import workflow
 from temporalio.exceptions import ActivityError
 
-from activities.analysis import Analyzing
-from activities.deployments import Recording
-from activities.errors import failure_of, typed
-from activities.options import ANALYZE, END, LOCAL, PREPARE, REMOVE, SOURCE, Options, node_queue, undoing
-from activities.planning import Planning
-from activities.sources import Sourcing
-from activities.watches import Watching
-from iarnet.errors import IarnetError
-from iarnet.models.activity_io import ChangeKind, FinishInput, Hold, PrepareInput
-from iarnet.models.plan import Operation, Plan
-from iarnet.models.workflow_io import (
-    AnalyzeRequest,
-    BeginInput,
-    ChangeRequest,
-    ChangeResult,
-    Deployment,
-    DeploymentStatus,
-    Failure,
-    ImportRequest,
+from activities.analysis import AnalysisActivities
+from activities.deployments import DeploymentRecordActivities
+from activities.errors import failure_to_application_error, to_failure
+from activities.options import (
+    ANALYZE_OPTIONS,
+    FINISH_CHANGE_OPTIONS,
+    LOCAL_ACTIVITY_OPTIONS,
+    PREPARE_OPTIONS,
+    REMOVE_OPTIONS,
+    SOURCE_OPTIONS,
+    ActivityOptions,
+    node_task_queue,
+    with_rollback_deadline,
 )
-from iarnet.planning.retry import remembered
-from workflows.change.executor import Execution
-from workflows.change.progress import Story
-from workflows.change.rollback_report import left
-from workflows.runtime.activity_calls import at_hand, on_node
-from workflows.runtime.cancellation import stop_if_cancelled, undisturbed, was_cancelled
-from workflows.runtime.search_attributes import found_by
-from workflows.runtime.workflow_id import require_id
+from activities.planning import PlanningActivities
+from activities.sources import SourceActivities
+from activities.watches import WatchActivities
+from iarnet.errors import IarnetError
+from iarnet.models.activity_io import BeginInput, ChangeKind, FinishInput, PrepareInput
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
+from iarnet.models.plan import Operation, Plan
+from iarnet.models.watch_state import WatchHold
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult, ImportRequest
+from iarnet.planning.retry import trim_request_for_retry
+from workflows.change.executor import PlanExecutor
+from workflows.change.progress import ProgressTracker
+from workflows.change.rollback_report import list_rollback_leftovers
+from workflows.runtime.activity_calls import execute_on_node, try_local_activity
+from workflows.runtime.cancellation import is_cancel_requested, raise_if_cancelled, shield_from_cancel
+from workflows.runtime.search_attributes import set_search_attributes
+from workflows.runtime.workflow_id import require_workflow_id
 
-_DOING = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
+_EXECUTION_STEPS = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
 
 
-class Change:
-    """One run. `story` answers the query."""
+class ChangeSaga:
+    """One run of a deployment, stop or deletion. `tracker` backs the workflow's `progress` query."""
 
     def __init__(self, kind: ChangeKind, request: ChangeRequest) -> None:
         self._kind = kind
-        # A stop that is started by hand need not say that it is one.
+        # A manually started stop or deletion does not need to set its cause.
         self._request = request if kind == "deploy" else request.model_copy(update={"cause": kind})
         self._commit = ""
         self._plan: Plan | None = None
-        self._execution: Execution | None = None
-        self.story = Story(request.app)
+        self._executor: PlanExecutor | None = None
+        self.tracker = ProgressTracker(request.app)
 
     async def run(self) -> ChangeResult:
-        """Raises `ApplicationError` typed by the failure's code when the change did not succeed."""
-        require_id(f"change.{self._request.app}")
+        """Run the change to completion, compensating on failure or cancellation.
+
+        Raises:
+            ApplicationError: The change failed. The error's type is the failure's code.
+        """
+        require_workflow_id(f"change.{self._request.app}")
         started = workflow.now()
-        deployment = await undisturbed(self._begin())
+        deployment = await shield_from_cancel(self._begin())
         error: BaseException | None = None
         try:
-            await self._carry_out(deployment)
+            await self._apply(deployment)
         except (Exception, asyncio.CancelledError) as raised:
             error = raised
-        return await undisturbed(self._end(deployment, error, started))
+        return await shield_from_cancel(self._conclude(deployment, error, started))
 
     async def _begin(self) -> Deployment:
         info = workflow.info()
         deployment = await workflow.execute_local_activity_method(
-            Recording.begin_change,
+            DeploymentRecordActivities.begin_change,
             BeginInput(
                 app=self._request.app,
                 cause=self._request.cause,
                 workflow_id=info.workflow_id,
                 run_id=info.run_id,
                 git=self._request.git,
-                request=remembered(self._request),
+                request=trim_request_for_retry(self._request),
             ),
-            **LOCAL,
+            **LOCAL_ACTIVITY_OPTIONS,
         )
-        self.story.began(deployment.id)
-        found_by(app=deployment.app, cause=deployment.cause, node=deployment.node)
+        self.tracker.set_deployment_id(deployment.id)
+        set_search_attributes(app=deployment.app, cause=deployment.cause, node=deployment.node)
         return deployment
 
-    async def _carry_out(self, deployment: Deployment) -> None:
+    async def _apply(self, deployment: Deployment) -> None:
         if self._kind == "deploy" and self._request.revision is None:
-            self._commit = await self._bring_code(deployment)
-        while (seen := await self._reached(deployment)) is not None:
-            await self._clear_failed(deployment)
-            self._request = self._request.model_copy(update={"observed": self._request.observed | seen.observed})
+            self._commit = await self._import_and_analyze(deployment)
+        while (failure := await self._plan_and_execute(deployment)) is not None:
+            await self._remove_failed(deployment)
+            self._request = self._request.model_copy(update={"observed": self._request.observed | failure.observed})
         if self._kind == "delete":
-            self._step("forgetting")
-            # Without its sources it can't be brought back any more.
-            await undisturbed(self._forget(deployment))
+            self._enter_step("cleaning up")
+            # Shielded: once the sources are deleted, the application cannot be restored.
+            await shield_from_cancel(self._delete_source(deployment))
 
-    async def _reached(self, deployment: Deployment) -> Failure | None:
-        """Once all runs; or what a start has shown that was not known before, with which another plan may do."""
-        self._step("planning")
+    async def _plan_and_execute(self, deployment: Deployment) -> DeploymentFailure | None:
+        """Plan and execute once.
+
+        Returns:
+            None on success, or a failure with new observations (such as the actual port) that justify replanning.
+        """
+        self._enter_step("planning")
         self._plan = await self._prepare(deployment, self._request, self._kind)
-        self.story.planned(self._plan)
-        found_by(revision=self._plan.revision)
-        self._step(_DOING[self._kind])
-        await self._take_from_watch(self._plan)
-        self._execution = Execution(self._plan, deployment.id, deployment.epoch, self.story.phase)
+        self.tracker.set_plan(self._plan)
+        set_search_attributes(revision=self._plan.revision)
+        self._enter_step(_EXECUTION_STEPS[self._kind])
+        await self._acquire_hold(self._plan)
+        self._executor = PlanExecutor(self._plan, deployment.id, deployment.epoch, self.tracker.record_phase)
         try:
-            await self._execution.run()
+            await self._executor.run()
         except (ActivityError, IarnetError) as error:
-            stop_if_cancelled()
-            failure = failure_of(error)
+            raise_if_cancelled()
+            failure = to_failure(error)
             known = failure.observed.keys() <= self._request.observed.keys()
             if known or self._request.revision is not None:
                 raise
             return failure
-        stop_if_cancelled()  # heard together with the end of the last operation
+        raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         return None
 
-    def _step(self, step: str) -> None:
-        stop_if_cancelled()
-        self.story.step(step)
+    def _enter_step(self, step: str) -> None:
+        raise_if_cancelled()
+        self.tracker.set_step(step)
 
-    async def _bring_code(self, deployment: Deployment) -> str:
-        """Import and analyse; both return at once what is known already. Returns the commit."""
-        queue = node_queue(deployment.node)
+    async def _import_and_analyze(self, deployment: Deployment) -> str:
+        """Import and analyze the source and return the commit. Both steps reuse stored results."""
+        queue = node_task_queue(deployment.node)
         if self._request.fetch or self._request.git:
-            self._step("importing")
-            imported = await on_node(
+            self._enter_step("importing")
+            imported = await execute_on_node(
                 queue,
-                Sourcing.import_source,
+                SourceActivities.import_source,
                 ImportRequest(app=self._request.app, git=self._request.git),
-                summary="fetch the code",
-                options=SOURCE,
+                summary="fetch source",
+                options=SOURCE_OPTIONS,
             )
             commit = imported.commit
         else:
             commit = ""
-        asked = AnalyzeRequest(app=self._request.app, commit=commit)
-        if known := await workflow.execute_local_activity_method(Recording.get_analyzed_commit, asked, **LOCAL):
-            return known
-        self._step("analysing")
-        analysed = await on_node(
+        analyze_request = AnalyzeRequest(app=self._request.app, commit=commit)
+        if cached_commit := await workflow.execute_local_activity_method(
+            DeploymentRecordActivities.get_analyzed_commit, analyze_request, **LOCAL_ACTIVITY_OPTIONS
+        ):
+            return cached_commit
+        self._enter_step("analyzing")
+        analyzed = await execute_on_node(
             queue,
-            Analyzing.analyze_source,
-            asked,
-            summary="find components and edges",
-            options=ANALYZE,
+            AnalysisActivities.analyze_source,
+            analyze_request,
+            summary="analyze source",
+            options=ANALYZE_OPTIONS,
         )
-        return analysed.commit
+        return analyzed.commit
 
     async def _prepare(self, deployment: Deployment, request: ChangeRequest, kind: ChangeKind) -> Plan:
-        asked = PrepareInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
-        return await self._planned(asked, PREPARE)
+        prepare = PrepareInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
+        return await self._request_plan(prepare, PREPARE_OPTIONS)
 
-    async def _planned(self, asked: PrepareInput, options: Options) -> Plan:
-        what = "plan, place, reserve"
-        plan = await at_hand(Planning.prepare_change, asked, summary=what) or await on_node(
-            node_queue(asked.deployment.node), Planning.prepare_change, asked, summary=what, options=options
+    async def _request_plan(self, prepare: PrepareInput, options: ActivityOptions) -> Plan:
+        summary = "plan, place, reserve"
+        plan = await try_local_activity(
+            PlanningActivities.prepare_change, prepare, summary=summary
+        ) or await execute_on_node(
+            node_task_queue(prepare.deployment.node),
+            PlanningActivities.prepare_change,
+            prepare,
+            summary=summary,
+            options=options,
         )
-        assert plan is not None, "its own node has taken it up"
+        assert plan is not None, "the activity ran on the controlling node"
         return plan
 
-    async def _end(self, deployment: Deployment, error: BaseException | None, started: datetime) -> ChangeResult:
+    async def _conclude(self, deployment: Deployment, error: BaseException | None, started: datetime) -> ChangeResult:
         status: DeploymentStatus = "succeeded"
-        failure: Failure | None = None
+        failure: DeploymentFailure | None = None
         if error is not None:
-            # Also when something fails meanwhile, such as what a worker was doing that died over it.
-            status = "cancelled" if was_cancelled() else "failed"
-            failure = failure_of(error) if status == "failed" else None
+            # Cancellation wins over a concurrent failure, such as an activity whose worker crashed.
+            status = "cancelled" if is_cancel_requested() else "failed"
+            failure = to_failure(error) if status == "failed" else None
             status, failure = await self._compensate(deployment, status, failure)
         return await self._finish(deployment, status, failure, (workflow.now() - started).total_seconds())
 
     async def _compensate(
-        self, deployment: Deployment, status: DeploymentStatus, failure: Failure | None
-    ) -> tuple[DeploymentStatus, Failure | None]:
-        """Back to what ran before, unless what has come up is to stay for a retry. Returns what to record."""
+        self, deployment: Deployment, status: DeploymentStatus, failure: DeploymentFailure | None
+    ) -> tuple[DeploymentStatus, DeploymentFailure | None]:
+        """Roll back, or keep the healthy instances for a retry. Return the status and failure to record."""
         if failure:
-            self.story.failed(failure)
+            self.tracker.set_failure(failure)
         if self._plan is None or not (
-            self._kind == "deploy" or (status == "cancelled" and self._took_away(self._plan))
+            self._kind == "deploy" or (status == "cancelled" and self._has_started_removal(self._plan))
         ):
             return status, failure
         try:
-            if status == "failed" and self._holds(deployment):
-                await self._clear_failed(deployment)
+            if status == "failed" and self._should_hold(deployment):
+                await self._remove_failed(deployment)
                 return status, failure
-            self.story.step("rolling back")
+            self.tracker.set_step("rolling back")
             await self._roll_back(deployment, self._plan)
         except (Exception, asyncio.CancelledError) as error:
-            status, failure = "failed", _with_second(failure, failure_of(error))
+            status, failure = "failed", _add_rollback_failure(failure, to_failure(error))
         else:
             status = "cancelled" if status == "cancelled" else "rolled-back"
-        left = self.story.progress.rollback_leftovers
-        return status, failure.model_copy(update={"rollback_leftovers": left}) if failure else None
+        leftovers = self.tracker.progress.rollback_leftovers
+        return status, failure.model_copy(update={"rollback_leftovers": leftovers}) if failure else None
 
-    def _took_away(self, plan: Plan) -> bool:
-        """A stop or a deletion, which may find nothing to end; one that fails is tried again instead of undone."""
-        begun = self._execution.begun if self._execution else set()
-        return any(operation.kind == "remove" and operation.id in begun for operation in plan.operations)
+    def _has_started_removal(self, plan: Plan) -> bool:
+        """Check whether a stop or deletion started any removal.
 
-    def _holds(self, deployment: Deployment) -> bool:
+        Only then does a cancelled one need a rollback. A failed one is retried instead of rolled back.
+        """
+        started = self._executor.started if self._executor else set()
+        return any(operation.kind == "remove" and operation.id in started for operation in plan.operations)
+
+    def _should_hold(self, deployment: Deployment) -> bool:
         if self._request.on_failure == "auto":
             return deployment.previous_revision == 0
         return self._request.on_failure == "hold"
 
     async def _roll_back(self, deployment: Deployment, plan: Plan) -> None:
-        """The plan from what is there now to the old revision, or to nothing when there was none."""
-        back = self._request.model_copy(
+        """Plan and execute a return to the previous revision, or a stop if there was none."""
+        request = self._request.model_copy(
             update={"revision": deployment.previous_revision or None, "components": (), "cause": "rollback"}
         )
         kind: ChangeKind = "deploy" if deployment.previous_revision else "stop"
-        asked = PrepareInput(
-            deployment=deployment, request=back, kind=kind, compensation=True, reverted_revision=plan.revision
+        prepare = PrepareInput(
+            deployment=deployment, request=request, kind=kind, compensation=True, reverted_revision=plan.revision
         )
-        undo: Execution | None = None
+        rollback: PlanExecutor | None = None
         try:
-            reverted_overrides = await self._planned(asked, undoing(PREPARE))
-            undo = Execution(reverted_overrides, deployment.id, deployment.epoch, self.story.undone, undoing=True)
-            await undo.run()
+            rollback_plan = await self._request_plan(prepare, with_rollback_deadline(PREPARE_OPTIONS))
+            rollback = PlanExecutor(
+                rollback_plan, deployment.id, deployment.epoch, self.tracker.record_rollback_phase, rolling_back=True
+            )
+            await rollback.run()
         finally:
-            self.story.left(left(self._execution, undo))
+            self.tracker.set_rollback_leftovers(list_rollback_leftovers(self._executor, rollback))
 
-    async def _clear_failed(self, deployment: Deployment) -> None:
-        """What failed is not left running half-way; its last lines are kept with the failure."""
-        failed = self._execution.failed if self._execution else ()
+    async def _remove_failed(self, deployment: Deployment) -> None:
+        """Remove the instances that failed to start. Their last log lines are kept with the failure."""
+        failed = self._executor.failed if self._executor else ()
         removals = tuple(
-            operation.model_copy(update={"kind": "remove", "after": (), "reason": "did not come up"})
+            operation.model_copy(update={"kind": "remove", "after": (), "reason": "failed to start"})
             for operation in failed
             if operation.kind in ("deploy", "ready")
         )
-        operations = (*removals, *self._releases(deployment, failed, removals))
+        operations = (*removals, *self._release_operations(deployment, failed, removals))
         plan = Plan(app=deployment.app, revision=0, cause="rollback", operations=operations)
-        await Execution(plan, deployment.id, deployment.epoch, lambda *_: None).run()
+        await PlanExecutor(plan, deployment.id, deployment.epoch, lambda *_: None).run()
 
-    def _releases(
+    def _release_operations(
         self, deployment: Deployment, failed: Sequence[Operation], removals: Sequence[Operation]
     ) -> tuple[Operation, ...]:
-        """Nor is a network left in which nothing runs."""
-        if deployment.previous_revision or self._has_brought_any():
+        """Return operations that release the networks in which nothing is left running."""
+        if deployment.previous_revision or self._has_healthy_instance():
             return ()
-        places = {op.provider_id: op.queue for op in failed if op.kind in ("pull", "deploy", "ready")}
+        queues = {op.provider_id: op.queue for op in failed if op.kind in ("pull", "deploy", "ready")}
         after = tuple(operation.id for operation in removals)
         return tuple(
             Operation(id=f"release.{id}", kind="release", provider_id=id, queue=queue, after=after)
-            for id, queue in places.items()
+            for id, queue in queues.items()
         )
 
-    def _has_brought_any(self) -> bool:
-        """Whether an instance is well, by the last that is known of each."""
-        if self._execution is None:
+    def _has_healthy_instance(self) -> bool:
+        """Check whether any instance is healthy, according to its latest operation."""
+        if self._executor is None:
             return False
-        last = {kept.instance: True for kept in self._execution.plan.kept}
-        last |= {op.instance: well for op, well in self._execution.ends if op.kind in ("deploy", "ready")}
+        last = {kept.instance: True for kept in self._executor.plan.kept}
+        last |= {op.instance: healthy for op, healthy in self._executor.results if op.kind in ("deploy", "ready")}
         return any(last.values())
 
     async def _finish(
-        self, deployment: Deployment, status: DeploymentStatus, failure: Failure | None, duration_s: float
+        self, deployment: Deployment, status: DeploymentStatus, failure: DeploymentFailure | None, duration_s: float
     ) -> ChangeResult:
-        # By whoever has the run: that the node of the change is absent has to be recorded, too.
+        # A local activity runs on any worker, so the result is recorded even if the controlling node is down.
         result = await workflow.execute_local_activity_method(
-            Recording.finish_change,
+            DeploymentRecordActivities.finish_change,
             FinishInput(
                 deployment=deployment,
                 kind=self._kind,
                 status=status,
-                progress=self.story.ending(status, failure),
+                progress=self.tracker.preview_result(status, failure),
                 failure=failure,
                 notes=self._plan.notes if self._plan else (),
                 reverted_overrides=(*self._request.settings, *self._request.secrets) if status == "cancelled" else (),
                 duration_s=duration_s,
             ),
             summary=f"record: {status}",
-            **END,
+            **FINISH_CHANGE_OPTIONS,
         )
-        await self._leave_to_watch(deployment, status)
-        self.story.ended(status, failure)
+        await self._release_hold(deployment, status)
+        self.tracker.set_result(status, failure)
         if failure:
-            raise typed(failure)
+            raise failure_to_application_error(failure)
         if status == "cancelled":
             raise asyncio.CancelledError
         return result
 
-    async def _take_from_watch(self, plan: Plan) -> None:
-        """The watch is there before the first instance is: one that dies meanwhile is mended afterwards."""
-        hold = Hold(run_id=workflow.info().run_id, components=self._touched(plan))
+    async def _acquire_hold(self, plan: Plan) -> None:
+        """Place a hold on the components that the plan touches.
+
+        A deployment starts the watch before the first instance, so that one that dies meanwhile is restarted
+        afterwards.
+        """
+        hold = WatchHold(run_id=workflow.info().run_id, components=self._affected_components(plan))
         if self._kind == "deploy":
             app = self._request.app
-            await workflow.execute_local_activity_method(Watching.ensure_watch, args=[app, hold], **LOCAL)
+            await workflow.execute_local_activity_method(
+                WatchActivities.ensure_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS
+            )
         else:
-            await self._tell_watch(hold)
+            await self._signal_watch(hold)
 
-    async def _leave_to_watch(self, deployment: Deployment, status: DeploymentStatus) -> None:
+    async def _release_hold(self, deployment: Deployment, status: DeploymentStatus) -> None:
         if self._plan is None:
             return
         if self._kind == "deploy":
@@ -297,30 +327,36 @@ class Change:
         else:
             nothing_runs = status == "succeeded"
         if nothing_runs:
-            await self._tell_watch(None)
+            await self._signal_watch(None)
         else:
-            await self._tell_watch(Hold(run_id=workflow.info().run_id, release=True))
+            await self._signal_watch(WatchHold(run_id=workflow.info().run_id, release=True))
 
-    async def _tell_watch(self, hold: Hold | None) -> None:
+    async def _signal_watch(self, hold: WatchHold | None) -> None:
         app = self._request.app
-        await workflow.execute_local_activity_method(Watching.signal_health_watch, args=[app, hold], **LOCAL)
+        await workflow.execute_local_activity_method(
+            WatchActivities.signal_health_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS
+        )
 
-    def _touched(self, plan: Plan) -> tuple[str, ...]:
+    def _affected_components(self, plan: Plan) -> tuple[str, ...]:
         return tuple(sorted({op.component for op in plan.operations if op.component})) or ("-",)
 
-    async def _forget(self, deployment: Deployment) -> None:
-        await on_node(
-            node_queue(deployment.node),
-            Sourcing.delete_source,
+    async def _delete_source(self, deployment: Deployment) -> None:
+        await execute_on_node(
+            node_task_queue(deployment.node),
+            SourceActivities.delete_source,
             self._request,
             summary="remove sources, images and secrets",
-            options=REMOVE,
+            options=REMOVE_OPTIONS,
         )
 
 
-def _with_second(failure: Failure | None, second: Failure) -> Failure:
-    """The failure of a change that could not be undone either."""
+def _add_rollback_failure(
+    failure: DeploymentFailure | None, rollback_failure: DeploymentFailure
+) -> DeploymentFailure:
+    """Combine the failure of a change with the failure of its rollback."""
     if failure is None:
-        return second.model_copy(update={"message": f"It was cancelled, and undoing it failed: {second.message}"})
+        return rollback_failure.model_copy(
+            update={"message": f"The change was cancelled, and the rollback failed: {rollback_failure.message}"}
+        )
     first = failure.message.removesuffix(".")
-    return failure.model_copy(update={"message": f"{first}. Undoing it failed, too: {second.message}"})
+    return failure.model_copy(update={"message": f"{first}. The rollback also failed: {rollback_failure.message}"})

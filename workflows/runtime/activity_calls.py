@@ -1,4 +1,4 @@
-"""Work that one node alone can do, which most often is the one that this run is at."""
+"""Calls to activities that must run on a specific node, usually the one that runs the workflow task."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
@@ -13,54 +13,68 @@ from temporalio.exceptions import (
     is_cancelled_exception,
 )
 
-from activities.errors import absent, typed
-from activities.options import AT_HAND, Options, node_of
+from activities.errors import failure_to_application_error, node_unreachable_failure
+from activities.options import LOCAL_ATTEMPT_OPTIONS, ActivityOptions, node_name_from_queue
 
 A = TypeVar("A")
 R = TypeVar("R")
 
 
-async def on_node(
-    queue: str, method: Callable[[Any, A], Awaitable[R]], argument: A, *, summary: str, options: Options
+async def execute_on_node(
+    queue: str, method: Callable[[Any, A], Awaitable[R]], argument: A, *, summary: str, options: ActivityOptions
 ) -> R:
-    """Once more when nobody took it up in time: the node may have been down together with us, and be back as we are.
+    """Execute an activity on a node's task queue.
 
-    The second time is final: `NodeUnreachable`.
+    A schedule-to-start timeout is retried once, because the node may have been down together with this worker and be
+    back now.
+
+    Raises:
+        ApplicationError: Of type `NodeUnreachable`, after the second schedule-to-start timeout.
     """
     try:
         return await _execute(queue, method, argument, summary, options)
     except ActivityError as error:
-        if not _was_not_taken(error):
+        if not _is_schedule_to_start_timeout(error):
             raise
     try:
         return await _execute(queue, method, argument, summary, options)
     except ActivityError as error:
-        if not _was_not_taken(error):
+        if not _is_schedule_to_start_timeout(error):
             raise
-        raise typed(absent(error.activity_type, node_of(queue))) from None
+        raise failure_to_application_error(
+            node_unreachable_failure(error.activity_type, node_name_from_queue(queue))
+        ) from None
 
 
-async def at_hand(method: Callable[[Any, A], Awaitable[R | None]], argument: A, *, summary: str) -> R | None:
-    """At once, as part of this run's own task, which spares Temporal an activity. None when that is not the way: the
-    worker is another node's, or it takes long, or goes wrong in a way that another attempt may mend.
+async def try_local_activity(
+    method: Callable[[Any, A], Awaitable[R | None]], argument: A, *, summary: str
+) -> R | None:
+    """Try an activity once as a local activity, which saves Temporal a task.
 
-    Raises what is final.
+    Returns:
+        The result, or None if the caller should fall back to a regular activity: this worker belongs to another node,
+            the attempt timed out, or the error is retryable.
+
+    Raises:
+        FailureError: The error is not retryable, or the workflow was cancelled.
     """
     try:
-        return await workflow.execute_local_activity_method(method, argument, summary=summary, **AT_HAND)
+        return await workflow.execute_local_activity_method(
+            method, argument, summary=summary, **LOCAL_ATTEMPT_OPTIONS
+        )
     except FailureError as error:
-        # Here, the SDK wraps a time-out and a cancellation alone: what was raised comes as it is.
+        # For local activities, the SDK wraps only timeouts and cancellations. Other errors arrive unwrapped.
         final = isinstance(error, ApplicationError) and error.non_retryable
         if final or is_cancelled_exception(error):
             raise
         return None
 
 
-def _was_not_taken(error: ActivityError) -> bool:
+def _is_schedule_to_start_timeout(error: ActivityError) -> bool:
     return isinstance(error.cause, TimeoutError) and error.cause.type == TimeoutType.SCHEDULE_TO_START
 
 
 async def _execute(
-    queue: str, method: Callable[[Any, A], Awaitable[R]], argument: A, summary: str, options: Options
+    queue: str, method: Callable[[Any, A], Awaitable[R]], argument: A, summary: str, options: ActivityOptions
 ) -> R:
     return await workflow.execute_activity_method(method, argument, task_queue=queue, summary=summary, **options)

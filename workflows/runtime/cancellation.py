@@ -1,4 +1,4 @@
-"""What has to be done to its end, whatever happens to the run meanwhile."""
+"""Shielding from, and checking for, workflow cancellation."""
 
 import asyncio
 from collections.abc import Coroutine
@@ -9,10 +9,10 @@ from temporalio import workflow
 T = TypeVar("T")
 
 
-async def undisturbed(work: Coroutine[Any, Any, T]) -> T:
-    """The result of `work`, which a cancellation of the run does not reach: half a compensation is worse than none.
+async def shield_from_cancel(work: Coroutine[Any, Any, T]) -> T:
+    """Await `work` to completion even if the workflow is cancelled. A partial compensation is worse than none.
 
-    The cancellation is not raised here; `stop_if_cancelled` does that where it can be answered.
+    The cancellation is swallowed here. Call `raise_if_cancelled` where it can be handled.
     """
     task = asyncio.create_task(work)
     while not task.done():
@@ -23,11 +23,15 @@ async def undisturbed(work: Coroutine[Any, Any, T]) -> T:
     return task.result()
 
 
-def stop_if_cancelled() -> None:
-    """Raises when the run was cancelled: while an activity was ending well, or undisturbed, nothing has told us."""
-    if was_cancelled():
+def raise_if_cancelled() -> None:
+    """Raise `CancelledError` if the workflow was cancelled.
+
+    A cancellation goes unnoticed if it arrives during shielded work or while an activity completes successfully.
+    """
+    if is_cancel_requested():
         raise asyncio.CancelledError
 
 
-def was_cancelled() -> bool:
+def is_cancel_requested() -> bool:
+    """Return whether cancellation of the workflow was requested."""
     return workflow.cancellation_reason() is not None

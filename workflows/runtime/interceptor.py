@@ -1,4 +1,4 @@
-"""How a run says no: at once, for good, and with what to do next in its message."""
+"""Input validation and failure mapping for all workflows, so that runs fail fast and with a hint."""
 
 import functools
 from collections.abc import Callable, Sequence
@@ -13,44 +13,48 @@ from temporalio.worker import (
     WorkflowInterceptorClassInput,
 )
 
-from activities.errors import application_error, failure_of, typed
+from activities.errors import failure_to_application_error, to_application_error, to_failure
 from iarnet.errors import InvalidInput
 
 
-def one_input(init: Callable[..., None]) -> Callable[..., None]:
-    """`workflow.init` for an `__init__` with one input; without this, any other number of them retries for ever."""
+def single_input_init(init: Callable[..., None]) -> Callable[..., None]:
+    """Decorate `__init__` like `workflow.init`, and fail the run unless it has exactly one input.
+
+    Without the check, a wrong number of inputs makes the workflow task retry forever.
+    """
 
     @functools.wraps(init)
     def checked(self: Any, *inputs: Any) -> None:
-        _require_one(inputs)
+        _require_single_input(inputs)
         init(self, *inputs)
 
     return workflow.init(checked)
 
 
-class RunInterceptor(Interceptor):
-    """An activity's failure that ends a run becomes one of the run's own: the list of runs alone says what it was."""
+class WorkflowFailureInterceptor(Interceptor):
+    """Re-raises an activity failure as the workflow's own, so that the list of runs shows the error code."""
 
     def workflow_interceptor_class(self, input: WorkflowInterceptorClassInput) -> type[WorkflowInboundInterceptor]:
-        return _Run
+        """Return the interceptor that checks the input count and maps failures."""
+        return _WorkflowInbound
 
 
-class _Run(WorkflowInboundInterceptor):
+class _WorkflowInbound(WorkflowInboundInterceptor):
     async def execute_workflow(self, input: ExecuteWorkflowInput) -> Any:
-        _require_one(input.args)
+        _require_single_input(input.args)
         try:
             return await super().execute_workflow(input)
         except ActivityError as error:
             if is_cancelled_exception(error):
                 raise
-            raise typed(failure_of(error)) from None
+            raise failure_to_application_error(to_failure(error)) from None
 
 
-def _require_one(inputs: Sequence[Any]) -> None:
+def _require_single_input(inputs: Sequence[Any]) -> None:
     if len(inputs) != 1:
-        raise application_error(
+        raise to_application_error(
             InvalidInput(
-                f"A run takes one input, a JSON object, and this one was given {len(inputs)}.",
+                f"A workflow takes exactly one input, a JSON object, but got {len(inputs)}.",
                 where="input",
                 hint='For example --input \'{"app":"shop"}\'.',
             )

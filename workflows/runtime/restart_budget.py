@@ -1,59 +1,63 @@
-"""How often instances are restarted in place."""
+"""Restart budgets and crash-loop backoff for in-place restarts."""
 
 from collections.abc import Iterable, Iterator
 
-from iarnet.models.activity_io import RestartHistory
+from iarnet.models.watch_state import RestartHistory
 
-# Five restarts in ten minutes, the first at once, then 1 s, 2 s, 4 s … apart: a crash costs nothing, a loop little.
-_RESTARTS = 5
+# Five restarts in ten minutes: the first immediately, then after 1 s, 2 s, 4 s and 8 s. A single crash is healed
+# without delay, and a loop stays cheap.
+_MAX_RESTARTS = 5
 _WINDOW_S = 600.0
-# Afterwards a pause is as long as all that went before: what waits for a database comes back soon after it.
-_LONGEST_PAUSE_S = 300.0
+# After that, each delay equals the time spent failing so far, up to this limit. An instance that waits for its
+# database therefore recovers soon after the database does.
+_MAX_BACKOFF_S = 300.0
 
 
-class Budgets:
-    """One for each instance that was restarted. `now` is in seconds since the epoch."""
+class RestartBudgets:
+    """The restart budget of each restarted instance. All `now` arguments are Unix times in seconds."""
 
     def __init__(self, restarts: Iterable[RestartHistory] = ()) -> None:
-        self._all = {r.instance: r for r in restarts}
+        self._histories = {r.instance: r for r in restarts}
 
     def __iter__(self) -> Iterator[RestartHistory]:
-        return iter(self._all.values())
+        return iter(self._histories.values())
 
-    def take(self, name: str, now: float) -> float | None:
-        """Takes a restart; the seconds until it is due. None when the budget is spent."""
-        before = self._of(name)
-        recent = tuple(t for t in before.times if now - t < _WINDOW_S)
-        if before.crash_looping or len(recent) >= _RESTARTS:
+    def consume(self, name: str, now: float) -> float | None:
+        """Consume one restart and return its delay in seconds, or None if the budget is exhausted."""
+        history = self._history(name)
+        recent = tuple(t for t in history.times if now - t < _WINDOW_S)
+        if history.crash_looping or len(recent) >= _MAX_RESTARTS:
             return None
-        self._all[name] = RestartHistory(instance=name, times=(*recent, now))
+        self._histories[name] = RestartHistory(instance=name, times=(*recent, now))
         return float(2 ** (len(recent) - 1)) if recent else 0.0
 
-    def give_back(self, name: str) -> None:
-        """Nothing was wrong after all: it costs nothing. A release may have cleared it meanwhile."""
-        taken = self._all.pop(name, RestartHistory(instance=name))
+    def refund(self, name: str) -> None:
+        """Refund the last restart, which was unnecessary. The entry may have been pruned meanwhile."""
+        taken = self._histories.pop(name, RestartHistory(instance=name))
         if taken.times[:-1]:
-            self._all[name] = taken.model_copy(update={"times": taken.times[:-1]})
+            self._histories[name] = taken.model_copy(update={"times": taken.times[:-1]})
 
-    def given_up(self, *names: str) -> bool:
-        """Whether one of these keeps failing, or any at all."""
+    def is_crash_looping(self, *names: str) -> bool:
+        """Return whether any of the named instances is crash-looping; with no names, any instance."""
         return any(r.crash_looping for r in self if not names or r.instance in names)
 
-    def give_up(self, name: str, *, given_up: bool = True) -> None:
-        self._all[name] = self._of(name).model_copy(update={"crash_looping": given_up})
+    def set_crash_looping(self, name: str, *, looping: bool = True) -> None:
+        """Mark or unmark an instance as crash-looping."""
+        self._histories[name] = self._history(name).model_copy(update={"crash_looping": looping})
 
-    def pause_s(self, name: str, now: float) -> float:
-        """Between restarts of what was given up."""
-        since = min(self._of(name).times, default=now)
-        return min(abs(now - since), _LONGEST_PAUSE_S)  # a clock may go back
+    def backoff_s(self, name: str, now: float) -> float:
+        """Return the delay in seconds between restarts of a crash-looping instance."""
+        since = min(self._history(name).times, default=now)
+        return min(abs(now - since), _MAX_BACKOFF_S)  # the clock may move backwards
 
-    def forget(self, name: str) -> None:
-        self._all.pop(name, None)
+    def reset(self, name: str) -> None:
+        """Delete an instance's restart history."""
+        self._histories.pop(name, None)
 
-    def renew(self, now: float) -> None:
-        """What was given up has another chance, and what was not needed lately is forgotten."""
+    def prune(self, now: float) -> None:
+        """Give crash-looping instances a fresh budget, and drop histories with no recent restart."""
         recent = [r for r in self if not r.crash_looping and max(r.times, default=0.0) > now - _WINDOW_S]
-        self._all = {r.instance: r for r in recent}
+        self._histories = {r.instance: r for r in recent}
 
-    def _of(self, name: str) -> RestartHistory:
-        return self._all.get(name, RestartHistory(instance=name))
+    def _history(self, name: str) -> RestartHistory:
+        return self._histories.get(name, RestartHistory(instance=name))

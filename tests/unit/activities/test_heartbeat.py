@@ -1,12 +1,12 @@
-"""Many activities beat less often, and never so rarely that they are taken for dead."""
+"""The heartbeat interval grows with the load but stays well below the heartbeat timeout."""
 
-from activities.heartbeat import pause_s
-from activities.options import DEPLOY
-
-
-def test_many_beat_less_often_than_few() -> None:
-    assert pause_s(1) == pause_s(5) < pause_s(25)
+from activities.heartbeat import heartbeat_interval_s
+from activities.options import DEPLOY_OPTIONS
 
 
-def test_one_heartbeat_may_be_lost_however_many_run() -> None:
-    assert 2 * pause_s(10_000) < DEPLOY["heartbeat_timeout"].total_seconds()
+def test_interval_grows_with_number_of_activities() -> None:
+    assert heartbeat_interval_s(1) == heartbeat_interval_s(5) < heartbeat_interval_s(25)
+
+
+def test_one_lost_heartbeat_is_tolerated_at_any_load() -> None:
+    assert 2 * heartbeat_interval_s(10_000) < DEPLOY_OPTIONS["heartbeat_timeout"].total_seconds()

@@ -1,33 +1,35 @@
+"""Ordering, closure and grouping of the component graph."""
+
 import pytest
 
 from iarnet.errors import DependencyCycle, InvalidInput
 from iarnet.models.edge import Edge
-from iarnet.planning.graph import closure, groups, order
+from iarnet.planning.graph import connected_groups, dependency_closure, topological_order
 
 EDGES = [Edge(from_="web", to="api"), Edge(from_="api", to="db")]
 
 
-def test_a_circle_is_named() -> None:
+def test_cycle_error_names_components() -> None:
     with pytest.raises(DependencyCycle) as error:
-        order(["web", "api", "db"], [*EDGES, Edge(from_="db", to="web")])
+        topological_order(["web", "api", "db"], [*EDGES, Edge(from_="db", to="web")])
     assert {"web", "api", "db"} <= set(error.value.where.split(" → "))
     assert error.value.hint
 
 
-def test_what_is_needed_stands_first() -> None:
-    assert order(["web", "api", "db"], EDGES) == ["db", "api", "web"]
+def test_dependencies_come_first() -> None:
+    assert topological_order(["web", "api", "db"], EDGES) == ["db", "api", "web"]
 
 
-def test_a_component_brings_what_it_needs() -> None:
-    assert closure(["api"], ["web", "api", "db"], EDGES) == {"api", "db"}
+def test_closure_includes_dependencies() -> None:
+    assert dependency_closure(["api"], ["web", "api", "db"], EDGES) == {"api", "db"}
 
 
-def test_an_unknown_component_is_refused_with_the_known_ones() -> None:
+def test_unknown_component_error_lists_known_ones() -> None:
     with pytest.raises(InvalidInput) as error:
-        closure(["ap"], ["web", "api"], EDGES)
+        dependency_closure(["ap"], ["web", "api"], EDGES)
     assert "api" in error.value.hint
 
 
-def test_groups_are_what_is_connected() -> None:
-    found = groups(["web", "api", "db", "other"], EDGES)
+def test_groups_connected_components() -> None:
+    found = connected_groups(["web", "api", "db", "other"], EDGES)
     assert sorted(sorted(g) for g in found) == [["api", "db", "web"], ["other"]]

@@ -1,16 +1,16 @@
-"""A description that changes its order or its names takes nobody's data away."""
+"""Reordering or renaming components does not detach them from their volume data."""
 
 import pytest
 
 from iarnet.models.component import Component, Volume
-from iarnet.planning.volumes import with_data_kept
+from iarnet.planning.volumes import preserve_volume_owners
 
 PG = Volume(name="pg", path="/data")
 
 
-def mounting(name: str, of: str | None = None, path: str = "/data") -> Component:
+def mounting(name: str, owner: str | None = None, path: str = "/data") -> Component:
     return Component(
-        name=name, kind="worker", image="i", volumes=(PG.model_copy(update={"owner_component": of, "path": path}),)
+        name=name, kind="worker", image="i", volumes=(PG.model_copy(update={"owner_component": owner, "path": path}),)
     )
 
 
@@ -18,36 +18,36 @@ def owners(components: tuple[Component, ...]) -> dict[str, str]:
     return {c.name: v.owner_component or c.name for c in components for v in c.volumes}
 
 
-ALONE = [mounting("db")]
+UNSHARED = [mounting("db")]
 SHARED = [mounting("db"), mounting("backup", "db", "/from")]
 
 
 @pytest.mark.parametrize(
-    ("before", "now", "kept"),
+    ("before", "now", "expected"),
     [
-        ([], ALONE, {"db": "db"}),
-        (ALONE, SHARED, {"db": "db", "backup": "db"}),
-        (ALONE, [mounting("backup", path="/from"), mounting("db", "backup")], {"db": "db", "backup": "db"}),
+        ([], UNSHARED, {"db": "db"}),
+        (UNSHARED, SHARED, {"db": "db", "backup": "db"}),
+        (UNSHARED, [mounting("backup", path="/from"), mounting("db", "backup")], {"db": "db", "backup": "db"}),
         (SHARED, [mounting("backup", path="/from")], {"backup": "db"}),
-        (ALONE, [mounting("postgres")], {"postgres": "db"}),
-        (ALONE, [mounting("postgres", path="/elsewhere")], {"postgres": "postgres"}),
+        (UNSHARED, [mounting("postgres")], {"postgres": "db"}),
+        (UNSHARED, [mounting("postgres", path="/elsewhere")], {"postgres": "postgres"}),
         ([mounting("postgres", "db")], [mounting("postgres", path="/elsewhere")], {"postgres": "db"}),
         (SHARED, [mounting("db"), mounting("backup", path="/from")], {"db": "db", "backup": "backup"}),
         ([mounting("a"), mounting("b")], [mounting("c")], {"c": "c"}),
     ],
     ids=[
-        "begins",
-        "is joined",
-        "is joined by one that comes first",
-        "is left by its owner",
-        "is called otherwise",
-        "is another one",
-        "is called otherwise and mounted elsewhere",
-        "is no longer shared",
-        "may be one of two",
+        "first deployment",
+        "becomes shared",
+        "shared with a component listed first",
+        "owner removed",
+        "renamed",
+        "different component",
+        "renamed and mounted elsewhere",
+        "no longer shared",
+        "ambiguous rename",
     ],
 )
-def test_a_volume_is_where_its_data_lies(before: list[Component], now: list[Component], kept: dict[str, str]) -> None:
-    found = with_data_kept(now, before)
-    assert owners(found) == kept
-    assert owners(with_data_kept(now, found)) == kept, "and the same from there on"
+def test_volume_keeps_its_owner(before: list[Component], now: list[Component], expected: dict[str, str]) -> None:
+    found = preserve_volume_owners(now, before)
+    assert owners(found) == expected
+    assert owners(preserve_volume_owners(now, found)) == expected, "stable in later revisions"

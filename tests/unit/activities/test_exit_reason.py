@@ -1,8 +1,8 @@
-"""Ends of real logs, and what in them says why."""
+"""Exit reasons extracted from the tails of real logs."""
 
 import pytest
 
-from activities.startup.exit_reason import reason
+from activities.startup.exit_reason import find_exit_reason
 
 GUNICORN = """
 [2026-12-20 18:17:06 +0000] [8] [ERROR] Exception in worker process
@@ -124,11 +124,11 @@ NGINX = '2026/12/20 18:16:40 [emerg] 1#1: host not found in upstream "api" in /e
         ("", ""),
     ],
 )
-def test_the_line_that_says_why(log: str, why: str) -> None:
-    assert reason(log.splitlines()) == why
+def test_finds_exit_reason(log: str, why: str) -> None:
+    assert find_exit_reason(log.splitlines()) == why
 
 
 @pytest.mark.timeout(10)
 @pytest.mark.parametrize("text", ["a", "a.", "a:1:in ", "error", " ", "Error: "])
-def test_a_long_line_takes_no_long_time(text: str) -> None:
-    assert len(reason([text * (2000 // len(text))] * 300)) <= 300
+def test_long_lines_are_matched_quickly(text: str) -> None:
+    assert len(find_exit_reason([text * (2000 // len(text))] * 300)) <= 300

@@ -1,10 +1,10 @@
-"""What programs are told of the address that people reach them under."""
+"""Rewriting of public URL environment variables."""
 
 import pytest
 
 from iarnet.models.component import Component, EnvVar, Port
 from iarnet.models.domains import Domain
-from iarnet.planning.public_urls import named, told
+from iarnet.planning.public_urls import https_urls_by_port, rewrite_public_urls
 
 
 def web(name: str, value: str) -> Component:
@@ -25,24 +25,26 @@ def web(name: str, value: str) -> Component:
         ("SEARCH_URL", "http://localhost:8080", "http://localhost:8080"),
     ],
 )
-def test_a_setting_with_the_author_s_own_address_has_the_one_here(name: str, value: str, address: str) -> None:
-    assert [env.value for env in told(web(name, value), {80: 31000}, {})] == [address]
+def test_rewrites_localhost_url_to_published_address(name: str, value: str, address: str) -> None:
+    assert [env.value for env in rewrite_public_urls(web(name, value), {80: 31000}, {})] == [address]
 
 
-def test_what_is_not_published_has_no_other_address() -> None:
-    assert [env.value for env in told(web("APP_URL", "http://localhost:8080"), {}, {})] == ["http://localhost:8080"]
+def test_unpublished_port_is_not_rewritten() -> None:
+    assert [env.value for env in rewrite_public_urls(web("APP_URL", "http://localhost:8080"), {}, {})] == [
+        "http://localhost:8080"
+    ]
 
 
-def test_a_name_of_its_own_counts_more() -> None:
+def test_domain_takes_precedence_over_host_port() -> None:
     component = web("APP_URL", "http://localhost:8080/")
-    given = Domain(host="notes.test", app="notes", component="web", port=80)
+    domain = Domain(host="notes.test", app="notes", component="web", port=80)
     others = [
         Domain(host="a.test", app="notes", component="web", redirect_to="notes.test"),
         Domain(host="b.test", app="notes", component="api"),
         Domain(host="c.test", app="notes", component="web", certificate="none"),
     ]
-    names = named(component, [*others, given], 8443)
-    assert names == {80: "https://notes.test:8443"}
-    assert named(component, [given.model_copy(update={"port": 0})], 443) == {80: "https://notes.test"}
+    urls = https_urls_by_port(component, [*others, domain], 8443)
+    assert urls == {80: "https://notes.test:8443"}
+    assert https_urls_by_port(component, [domain.model_copy(update={"port": 0})], 443) == {80: "https://notes.test"}
     for published in ({80: 31000}, {}):
-        assert [env.value for env in told(component, published, names)] == ["https://notes.test:8443/"]
+        assert [env.value for env in rewrite_public_urls(component, published, urls)] == ["https://notes.test:8443/"]

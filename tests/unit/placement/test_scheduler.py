@@ -1,3 +1,5 @@
+"""Provider filtering, scoring and capacity errors."""
+
 from datetime import UTC, datetime
 
 import pytest
@@ -5,11 +7,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.errors import InsufficientCapacity
-from iarnet.models.placement import Demand
+from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.placement.filters import free
-from iarnet.placement.place import place
+from iarnet.placement.filters import free_resources
+from iarnet.placement.scheduler import place_components
 
 
 def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:
@@ -25,66 +27,68 @@ def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:
     )
 
 
-def demand(name: str, memory: int = 100 * MIB, **more: object) -> Demand:
-    return Demand(component=name, resources=Resources(memory_bytes=memory), **more)
+def demand(name: str, memory: int = 100 * MIB, **more: object) -> PlacementDemand:
+    return PlacementDemand(component=name, resources=Resources(memory_bytes=memory), **more)
 
 
-def test_no_provider_at_all_says_what_to_do() -> None:
-    with pytest.raises(InsufficientCapacity, match="no provider") as error:
-        place([[demand("web")]], [])
+def test_error_without_providers_has_hint() -> None:
+    with pytest.raises(InsufficientCapacity, match="No provider is available") as error:
+        place_components([[demand("web")]], [])
     assert "Docker" in error.value.hint
 
 
-def test_every_loser_says_why() -> None:
+def test_each_rejection_has_reason() -> None:
     states = [
         provider("small", 50 * MIB),
         provider("gone", status="unreachable"),
         provider("big"),
     ]
-    assignment = place([[demand("web")]], states).assignments[0]
+    assignment = place_components([[demand("web")]], states).assignments[0]
     assert assignment.provider_id == "big"
     assert {r.provider_id: r.filter for r in assignment.rejections} == {"small": "resources", "gone": "status"}
-    assert "100 MiB wanted, 50 MiB free" in next(r.reason for r in assignment.rejections if r.provider_id == "small")
+    assert "100 MiB requested, 50 MiB free" in next(
+        r.reason for r in assignment.rejections if r.provider_id == "small"
+    )
 
 
-def test_who_asks_for_too_much_is_named_with_what_would_fit() -> None:
+def test_capacity_error_names_largest_component_and_what_fits() -> None:
     group = [demand("postgres"), demand("web", 50 * MIB, replicas=100)]
     with pytest.raises(
         InsufficientCapacity,
-        match=r"take web, postgres: p: .*free: of 100 × 50 MiB for web 18 fit; q: it is draining",
+        match=r"host web, postgres: p: .*free: 18 of 100 replicas of web \(50 MiB each\) fit; q: .* draining",
     ) as error:
-        place([group], [provider("p", 1000 * MIB), provider("q", status="draining")], app="shop")
+        place_components([group], [provider("p", 1000 * MIB), provider("q", status="draining")], app="shop")
     assert error.value.component == "web"
-    assert "`iarnet fork shop --set web.replicas=18`" in error.value.hint
+    assert "`iarnet retry shop --set web.replicas=18`" in error.value.hint
     with pytest.raises(InsufficientCapacity) as error:
-        place([group], [provider("p", 100 * MIB)], app="shop")
-    assert "`iarnet fork shop --set web.memory=128Mi`" in error.value.hint
+        place_components([group], [provider("p", 100 * MIB)], app="shop")
+    assert "`iarnet retry shop --set web.memory=128Mi`" in error.value.hint
 
 
 @pytest.mark.parametrize(
-    ("asked", "less"),
+    ("requested", "override"),
     [({"cpu_millis": 64_000}, "cpu="), ({"gpu_millis": 1000}, "gpu=0"), ({"storage_bytes": 2**60}, "storage=1Gi")],
 )
-def test_less_is_advised_of_what_is_lacking(asked: dict[str, int], less: str) -> None:
-    greedy = Demand(component="web", resources=Resources(**asked))
+def test_hint_reduces_scarce_resource(requested: dict[str, int], override: str) -> None:
+    oversized = PlacementDemand(component="web", resources=Resources(**requested))
     with pytest.raises(InsufficientCapacity) as error:
-        place([[demand("postgres"), greedy]], [provider("p", 1000 * MIB)], app="shop")
-    assert f"`iarnet fork shop --set web.{less}" in error.value.hint
+        place_components([[demand("postgres"), oversized]], [provider("p", 1000 * MIB)], app="shop")
+    assert f"`iarnet retry shop --set web.{override}" in error.value.hint
 
 
-def test_what_is_connected_stays_together() -> None:
+def test_connected_components_are_colocated() -> None:
     states = [provider("p", 250 * MIB), provider("q", 400 * MIB)]
-    placement = place([[demand("a"), demand("b"), demand("c")]], states)
+    placement = place_components([[demand("a"), demand("b"), demand("c")]], states)
     assert {a.provider_id for a in placement.assignments} == {"q"}
 
 
-def test_a_pinned_component_pulls_its_group_or_fails_clearly() -> None:
+def test_group_fails_if_pinned_provider_is_too_small() -> None:
     states = [provider("p"), provider("q", 50 * MIB)]
-    with pytest.raises(InsufficientCapacity, match="db stays on q"):
-        place([[demand("db", pinned="q", pinned_because="its data is there"), demand("web")]], states)
+    with pytest.raises(InsufficientCapacity, match="db is pinned to q"):
+        place_components([[demand("db", pinned="q", pinned_because="its data is there"), demand("web")]], states)
 
 
-def test_use_by_others_counts_and_ours_counts_once() -> None:
+def test_free_resources_count_foreign_usage_and_reservations_once() -> None:
     state = provider(
         "p",
         1000 * MIB,
@@ -92,12 +96,12 @@ def test_use_by_others_counts_and_ours_counts_once() -> None:
         managed_usage=Resources(memory_bytes=200 * MIB),
         reserved=Resources(memory_bytes=300 * MIB),
     )
-    assert free(state).memory_bytes == 300 * MIB
+    assert free_resources(state).memory_bytes == 300 * MIB
 
 
 def test_ties_go_to_the_internal_provider() -> None:
     states = [provider("a", origin="discovered"), provider("b", origin="internal"), provider("c", origin="external")]
-    assert place([[demand("web")]], states).assignments[0].provider_id == "b"
+    assert place_components([[demand("web")]], states).assignments[0].provider_id == "b"
 
 
 @given(
@@ -108,9 +112,9 @@ def test_nothing_is_oversubscribed(wants: list[list[int]], sizes: list[int]) -> 
     groups = [[demand(f"c{i}-{j}", m * MIB) for j, m in enumerate(g)] for i, g in enumerate(wants)]
     states = [provider(f"p{i}", m * MIB) for i, m in enumerate(sizes)]
     try:
-        placement = place(groups, states)
+        placement = place_components(groups, states)
     except InsufficientCapacity:
         return
     for i, size in enumerate(sizes):
-        here = [d for g in groups for d in g if placement.provider_of(d.component) == f"p{i}"]
+        here = [d for g in groups for d in g if placement.get_provider_id(d.component) == f"p{i}"]
         assert sum(d.resources.memory_bytes for d in here) <= size * MIB

@@ -1,11 +1,11 @@
-"""How many instances of an application are beside each other."""
+"""Network sizing for the peak number of instances."""
 
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.plan import Kept, Operation
-from iarnet.planning.network_size import with_room
+from iarnet.models.plan import KeptInstance, Operation
+from iarnet.planning.network_size import assign_network_sizes
 
 
-def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:
+def test_counts_kept_new_and_old_instances_per_provider() -> None:
     plan = [
         Operation(id="serve.a", kind="serve", provider_id="a"),
         _deploy("web", "a"),
@@ -14,7 +14,7 @@ def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:
         _deploy("api", "b"),
         Operation(id="commit", kind="commit"),
     ]
-    found = with_room(plan, [Kept(instance="db", component="db", provider_id="a")])
+    found = assign_network_sizes(plan, [KeptInstance(instance="db", component="db", provider_id="a")])
     assert [op.id for op in found] == [op.id for op in plan]
     assert {
         op.id: op.network_size or (op.spec and op.spec.network_size) for op in found if op.network_size or op.spec
@@ -25,7 +25,7 @@ def test_those_that_stay_that_come_and_that_go_on_each_provider() -> None:
     }
 
 
-def test_what_runs_is_the_same_however_many_are_beside_it() -> None:
+def test_network_size_does_not_affect_spec_hash() -> None:
     spec = _deploy("web", "a").spec
     assert spec
     assert spec.model_copy(update={"network_size": 9}).spec_hash == spec.spec_hash

@@ -1,9 +1,9 @@
-"""What a plan does and no plan takes back."""
+"""Effects of a plan that a rollback cannot revert."""
 
 from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
-from iarnet.planning.irreversible import lasting, stranded
+from iarnet.planning.irreversible import find_irreversible_effects, find_stranded_instances
 
 
 def deploy(component: str, kind: str = "web", *volumes: Volume) -> Operation:
@@ -39,28 +39,34 @@ def running(component: str, provider_id: str = "p") -> Instance:
     )
 
 
-def test_jobs_and_what_is_written_last() -> None:
+def test_jobs_and_volume_writes_are_irreversible() -> None:
     data, shared = Volume(name="data", path="/d"), Volume(name="shared", path="/s", read_only=True)
-    found = lasting((deploy("web"), deploy("migrate", "job"), deploy("db", "database", data, shared)), (), ())
+    found = find_irreversible_effects(
+        (deploy("web"), deploy("migrate", "job"), deploy("db", "database", data, shared)), (), ()
+    )
     assert [(each.operation, each.component, each.description) for each in found] == [
-        ("deploy.migrate.0", "migrate", "what the job migrate may have done"),
-        ("deploy.db.0", "db", "what db may have written to its volume data"),
+        ("deploy.migrate.0", "migrate", "any side effects of job migrate"),
+        ("deploy.db.0", "db", "any writes by db to volume data"),
     ]
 
 
-def test_what_no_revision_brings_back_lasts() -> None:
+def test_removal_outside_previous_revision_is_irreversible() -> None:
     web, leftover = running("web"), running("leftover")
-    found = lasting((remove(web), remove(leftover)), (web, leftover), {"web"})
+    found = find_irreversible_effects((remove(web), remove(leftover)), (web, leftover), {"web"})
     assert [each.description for each in found] == [
-        "the end of iarnet-app-leftover-r1-0: no revision to go back to has leftover"
+        "the removal of iarnet-app-leftover-r1-0 (no previous revision contains leftover)"
     ]
 
 
-def test_data_that_goes_is_gone() -> None:
+def test_volume_deletion_is_irreversible() -> None:
     release = Operation(id="release.p", kind="release", provider_id="p", volumes=("db/data",))
-    assert [each.description for each in lasting((release,), (), ())] == ["the loss of the data in db/data"]
+    assert [each.description for each in find_irreversible_effects((release,), (), ())] == [
+        "the deletion of volume db/data"
+    ]
 
 
-def test_what_is_on_a_provider_that_cant_be_reached_stays_there() -> None:
-    found = stranded((running("web"), running("api", "q")), {"q"})
-    assert [each.description for each in found] == ["iarnet-app-api-r1-0 on q, until that can be reached again"]
+def test_instances_on_unreachable_provider_are_stranded() -> None:
+    found = find_stranded_instances((running("web"), running("api", "q")), {"q"})
+    assert [each.description for each in found] == [
+        "iarnet-app-api-r1-0 on q (until the provider is reachable again)"
+    ]

@@ -1,0 +1,507 @@
+"""Planning of migrations, healing, scaling and rollbacks, which reuse the deployed revision and nothing newer."""
+
+from collections.abc import AsyncIterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+from temporalio.client import Client
+from temporalio.testing import ActivityEnvironment
+
+from activities.analysis import AnalysisActivities
+from activities.deployments import DeploymentRecordActivities
+from activities.node_selection import shared_store_selector, single_node_selector
+from activities.planning import PlanningActivities
+from activities.prepare.host_ports import HostPortAllocator
+from activities.prepare.revisions import RevisionResolver
+from activities.sources import SourceActivities
+from activities.watches import WatchActivities
+from api.views.apps import build_app_view, load_app_records
+from iarnet.analysis.engine import analyze
+from iarnet.analysis.overrides import apply_overrides
+from iarnet.analysis_service.local import BuiltInAnalyzer
+from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, ProviderUnavailable
+from iarnet.gateway.noop import NoopGateway
+from iarnet.models.activity_io import BeginInput, FinishInput, PrepareInput
+from iarnet.models.app import AppOverrides, AppStatus
+from iarnet.models.deployment import ComponentProgress, DeploymentProgress, DeploymentStatus
+from iarnet.models.placement import Placement
+from iarnet.models.plan import ChangeCause, Plan
+from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
+from iarnet.models.source import GitSource
+from iarnet.models.traffic import Endpoint
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest, SelectProvidersRequest
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.providers.base import Provider
+from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.sources.git import GitSourceStore
+from iarnet.store.sql import SqlStore
+from tests.e2e.busybox import application, render_manifest, worker
+from tests.e2e.repository import Repository, repository
+from tests.stores import new_store
+from workers.wiring.gateways import NodeGateways
+
+OWNER = "here"
+
+
+def clock() -> datetime:
+    return datetime.now(UTC)
+
+
+async def unexpected_domain_removal(host: str) -> None:
+    raise AssertionError(f"unexpected removal of domain {host}")
+
+
+def unexpected_monitor(provider: Provider) -> ProviderMonitor:
+    raise AssertionError(f"unexpected monitor for {provider}")
+
+
+class RecordingClient:
+    """Fake Temporal client that records the type and revision of each started change."""
+
+    def __init__(self) -> None:
+        self.changes: list[tuple[str, int | None]] = []
+
+    async def start_workflow(self, kind: str, request: ChangeRequest, **_: Any) -> None:
+        self.changes.append((kind, request.revision))
+
+
+class PlanningHarness:
+    """Two providers, a store, and the activities between a request and its plan."""
+
+    def __init__(self, store: SqlStore, directory: Path) -> None:
+        self.store = store
+        self.secrets = secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
+        self.sources = GitSourceStore(directory / "objects", allow_file=True)
+        self.registry = ProviderRegistry(node=OWNER, owner=OWNER, secrets=secrets)
+        self.providers = {id: MemoryProvider(id, home=OWNER, owner=OWNER) for id in ("one", "two")}
+        for provider in self.providers.values():
+            self.registry.add(provider)
+        self.source_activities = SourceActivities(store, self.sources, secrets, UnavailableBuilder(), clock)
+        self.resolver = RevisionResolver(store, self.sources, secrets, lambda *_: "", apply_overrides, clock)
+        ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
+        self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
+        self.records = DeploymentRecordActivities(
+            store, single_node_selector(OWNER), "localhost", clock, unexpected_domain_removal
+        )
+        self.run = ActivityEnvironment().run
+
+    async def set_provider_status(self, **statuses: ProviderStatus) -> None:
+        """Record provider statuses as the monitors would."""
+        for id, status in statuses.items():
+            provider = self.providers[id]
+            health = ProviderHealth(reachable=status == "active")
+            state = ProviderState(
+                info=provider.info, status=status, capacity=await provider.capacity(), health=health, seen_at=clock()
+            )
+            await self.store.providers.save_state(state)
+
+    async def import_and_analyze(self, source: Repository) -> None:
+        await self.run(self.source_activities.import_source, ImportRequest(app="shop", git=GitSource(url=source.url)))
+        await self.run(
+            AnalysisActivities(self.store, BuiltInAnalyzer(self.sources, analyze)).analyze_source,
+            AnalyzeRequest(app="shop"),
+        )
+
+    async def request_change(self, cause: ChangeCause) -> tuple[str, int | None]:
+        """Return the change that starts when a watch or the startup sweep requests one."""
+        recorder = RecordingClient()
+        monitors, gateways = ProviderMonitorRegistry(unexpected_monitor), NodeGateways(NoopGateway())
+        client = cast(Client, recorder)
+        activities = WatchActivities(self.store, self.registry, monitors, gateways, client, self.secrets, clock)
+        assert await activities.start_change(ChangeRequest(app="shop", cause=cause, fetch=False))
+        [change] = recorder.changes
+        return change
+
+    async def begin(self, request: ChangeRequest, **fields: Any) -> PrepareInput:
+        begin = BeginInput(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
+        return PrepareInput(deployment=await self.run(self.records.begin_change, begin), request=request, **fields)
+
+    async def plan(self, prepare: PrepareInput) -> Plan:
+        return await self.run(self.planning.prepare_change, prepare)
+
+    async def deploy(self, request: ChangeRequest) -> Plan:
+        """Plan the request and execute the plan, as a change would."""
+        prepare = await self.begin(request)
+        deployment, plan = prepare.deployment, await self.plan(prepare)
+        for operation in plan.operations:
+            assert operation.kind == "deploy"
+            assert operation.spec
+            await self.store.instances.record_intent(operation.spec, operation.provider_id)
+            instance = await self.registry.get(operation.provider_id).deploy(operation.spec)
+            await self.store.instances.record(instance)
+        rows = [
+            ComponentProgress(component=op.component, phase="healthy", provider_id=op.provider_id)
+            for op in plan.operations
+        ]
+        progress = DeploymentProgress(app="shop", revision=plan.revision, components=tuple(rows))
+        await self.run(
+            self.records.finish_change,
+            FinishInput(deployment=deployment, kind="deploy", status="succeeded", progress=progress),
+        )
+        return plan
+
+
+@pytest.fixture
+async def harness(tmp_path: Path) -> AsyncIterator[PlanningHarness]:
+    store = await new_store(tmp_path / "iarnet.db", clock)
+    yield PlanningHarness(store, tmp_path)
+    await store.aclose()
+
+
+async def deploy_and_import_another(harness: PlanningHarness, tmp_path: Path) -> None:
+    """Deploy one commit, then import a newer one without deploying it."""
+    source = application(tmp_path / "repository", worker("web"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    source.write("iarnet.yaml", render_manifest(worker("newer"))).commit()
+    await harness.import_and_analyze(source)
+
+
+async def test_migration_moves_deployed_revision_off_lost_provider(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    await deploy_and_import_another(harness, tmp_path)
+
+    await harness.set_provider_status(one="unreachable", two="active")
+    moved = await harness.deploy(ChangeRequest(app="shop", cause="migrate", avoid_providers=("one",)))
+    assert [(op.component, op.provider_id, op.instance) for op in moved.operations] == [
+        ("web", "two", "iarnet-shop-web-r2-0")
+    ]
+    assert "iarnet-shop-web-r1-0 remains on unreachable provider one" in moved.notes[0]
+    states = {(i.name, i.provider_id) for i in await harness.store.instances.list(app="shop")}
+    assert states == {("iarnet-shop-web-r1-0", "one"), ("iarnet-shop-web-r2-0", "two")}
+
+    await harness.set_provider_status(one="active")
+    request = ChangeRequest(app="shop", cause="heal", revision=moved.revision)
+    plan = await harness.plan(await harness.begin(request))
+    assert [(op.kind, op.instance, op.provider_id) for op in plan.operations] == [
+        ("remove", "iarnet-shop-web-r1-0", "one")
+    ], "the leftover instance is removed when its provider is back"
+    assert [kept.instance for kept in plan.kept] == ["iarnet-shop-web-r2-0"]
+
+
+async def test_rollback_renumbers_revision_that_runs_on_lost_provider(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("web"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.set_provider_status(one="unreachable", two="active")
+    back = await harness.deploy(ChangeRequest(app="shop", cause="rollback", revision=1))
+    assert [(op.provider_id, op.instance) for op in back.operations] == [("two", "iarnet-shop-web-r2-0")]
+    await harness.set_provider_status(one="active")
+    healed = ChangeRequest(app="shop", cause="heal", revision=back.revision)
+    plan = await harness.plan(await harness.begin(healed))
+    assert [(op.kind, op.instance, op.provider_id) for op in plan.operations] == [
+        ("remove", "iarnet-shop-web-r1-0", "one")
+    ]
+
+
+async def test_start_and_scale_use_deployed_revision(harness: PlanningHarness, tmp_path: Path) -> None:
+    """An imported commit and an undeployed override wait for the next deployment."""
+    await harness.set_provider_status(one="active")
+    await deploy_and_import_another(harness, tmp_path)
+    await harness.store.apps.set_overrides("shop", AppOverrides(values={"web.env.LATER": "1"}))
+
+    started = await harness.deploy(ChangeRequest(app="shop", cause="start", revision=1))
+    assert (started.revision, [kept.instance for kept in started.kept]) == (1, ["iarnet-shop-web-r1-0"])
+    assert (await harness.store.apps.get("shop")).settings.values == {"web.env.LATER": "1"}
+
+    more = ChangeRequest(app="shop", cause="scale", revision=1, settings={"web.replicas": "2"})
+    scaled = await harness.deploy(more)
+    assert [kept.instance for kept in scaled.kept] == ["iarnet-shop-web-r1-0"], "nothing else has changed"
+    assert [op.instance for op in scaled.operations] == ["iarnet-shop-web-r2-1"]
+    assert (await harness.store.apps.get("shop")).settings.values == {"web.env.LATER": "1", "web.replicas": "2"}
+
+
+async def test_scale_down_replaces_suspended_replica_before_removing_healthy_one(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", replicas="2")))
+    two = await harness.deploy(ChangeRequest(app="shop"))
+    for name in (f"iarnet-shop-web-r1-{replica}" for replica in (0, 1)):
+        endpoint = Endpoint(app="shop", component="web", instance=name, provider_id="one", address="192.0.2.1")
+        await harness.store.traffic.put_endpoint(endpoint)
+    await harness.store.traffic.set_endpoint_state("iarnet-shop-web-r1-0", "suspended")
+
+    fewer = ChangeRequest(app="shop", cause="scale", revision=two.revision, settings={"web.replicas": "1"})
+    plan = await harness.plan(await harness.begin(fewer))
+    assert [(op.kind, op.instance) for op in plan.operations] == [
+        ("deploy", "iarnet-shop-web-r2-0"),
+        ("commit", ""),
+        ("remove", "iarnet-shop-web-r1-0"),
+        ("remove", "iarnet-shop-web-r1-1"),
+    ]
+
+
+@pytest.mark.parametrize("cause", ["heal", "recover"])
+async def test_healing_requests_deployed_revision(
+    harness: PlanningHarness, tmp_path: Path, cause: ChangeCause
+) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    assert await harness.request_change(cause) == ("DeployApp", 1)
+
+
+async def test_healing_requests_last_attempted_revision_if_none_succeeded(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("web"))
+    await harness.import_and_analyze(source)
+    await harness.plan(await harness.begin(ChangeRequest(app="shop")))
+    source.write("iarnet.yaml", render_manifest(worker("newer"))).commit()
+    await harness.import_and_analyze(source)
+    assert await harness.request_change("heal") == ("DeployApp", 1)
+    moved = await harness.plan(await harness.begin(ChangeRequest(app="shop", cause="migrate")))
+    assert {op.component for op in moved.operations} == {"web"}
+
+
+async def test_skipped_components_wait_for_full_deployment(harness: PlanningHarness, tmp_path: Path) -> None:
+    """`api` has changed, `old` was removed and `new` was added."""
+
+    async def operations(**asked: Any) -> list[tuple[str, str]]:
+        plan = await harness.plan(await harness.begin(ChangeRequest(app="shop", **asked)))
+        return [(op.kind, op.component) for op in plan.operations if op.component]
+
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("api"), worker("old"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    source.write("iarnet.yaml", render_manifest(worker("api", "sleep 2"), worker("web"), worker("new"))).commit()
+    await harness.import_and_analyze(source)
+    part = (await harness.deploy(ChangeRequest(app="shop", components=("web",)))).revision
+    first, second = [await harness.store.revisions.get("shop", number) for number in (1, part)]
+    assert first
+    assert second
+    assert [second.get_tree(name) for name in ("api", "old", "web")] == [first.tree, first.tree, second.tree]
+
+    assert await operations(cause="heal", revision=part) == []
+    for name in ("web", "api", "old"):
+        more = {f"{name}.replicas": "2"}
+        assert await operations(cause="scale", revision=part, settings=more) == [("deploy", name)]
+    for key, value in (("new.replicas", "1"), ("api.image", "other"), ("api.replicas", "")):
+        with pytest.raises(InvalidInput, match="was skipped"):
+            await operations(cause="retry", revision=part, settings={key: value})
+    assert [
+        c.name
+        for c in build_app_view(
+            await load_app_records(harness.store, await harness.store.apps.get("shop"), {})
+        ).components
+    ] == [
+        "api",
+        "web",
+        "old",
+        "new",
+    ]
+    await harness.store.apps.set_overrides("shop", AppOverrides())
+    assert {*await operations()} == {("deploy", "api"), ("deploy", "new"), ("remove", "api"), ("remove", "old")}
+
+
+async def test_volume_owner_survives_failed_deployments(harness: PlanningHarness, tmp_path: Path) -> None:
+    async def planned(*components: tuple[str, str], **asked: Any) -> Plan:
+        source.write("iarnet.yaml", render_manifest(*components)).commit()
+        await harness.import_and_analyze(source)
+        return await harness.plan(await harness.begin(ChangeRequest(app="shop", **asked)))
+
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    await planned(worker("mistake"))
+    renamed = worker("store", volumes="['data:/data']")
+    plan = await planned(renamed)
+    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    with pytest.raises(InvalidInput, match="store would take over the volume of db"):
+        await planned(renamed, components=("store",))
+
+
+async def test_readded_component_regains_inherited_volume(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    source = application(tmp_path / "repository", worker("web"))
+    for names in ((), ("db",), ("store",), (), ("store",)):
+        holders = (worker(name, volumes="['data:/data']") for name in names)
+        source.write("iarnet.yaml", render_manifest(worker("web"), *holders)).commit()
+        await harness.import_and_analyze(source)
+        asked = await harness.begin(ChangeRequest(app="shop"))
+        plan = await harness.plan(asked)
+        progress = DeploymentProgress(app="shop", revision=plan.revision)
+        outcome = FinishInput(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
+        await harness.run(harness.records.finish_change, outcome)
+    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+
+
+@pytest.mark.parametrize("asked", ["heal", "recover", "migrate"])
+@pytest.mark.parametrize(("lost", "expected_events"), [("stop", []), ("delete", ["deletion.lost"])])
+async def test_interrupted_stop_or_delete_is_not_healed(
+    harness: PlanningHarness, tmp_path: Path, asked: ChangeCause, lost: ChangeCause, expected_events: list[str]
+) -> None:
+    """The run was terminated, or Temporal's data was lost."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.run(
+        harness.records.begin_change, BeginInput(app="shop", cause=lost, workflow_id="change.shop", run_id="lost")
+    )
+    assert await harness.request_change(asked) == ("StopApp", None)
+    events = [event for event in await harness.store.events.list("shop") if event.kind.startswith("deletion.")]
+    assert [event.kind for event in events] == expected_events
+    assert all("iarnet delete shop" in event.message for event in events)
+
+
+async def test_selects_node_where_app_last_ran(harness: PlanningHarness, tmp_path: Path) -> None:
+    """With a shared store, the result does not depend on which node starts the change."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    harness.providers["two"] = MemoryProvider("two", home="another")
+    await harness.set_provider_status(two="active")
+    select_node = shared_store_selector("another", harness.store, clock)
+    assert (await select_node("shop"), await select_node("")) == (OWNER, "another")
+    await harness.store.instances.delete("iarnet-shop-web-r1-0")
+    assert await select_node("shop") == OWNER
+
+
+async def test_selects_providers_before_first_deployment(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    placed: Placement = await harness.run(
+        harness.planning.select_providers, SelectProvidersRequest(app="shop", reserve=True)
+    )
+    assert [(a.component, a.provider_id) for a in placed.assignments] == [("web", "one")]
+    assert await harness.store.revisions.list("shop") == []
+
+
+async def test_result_notes_gateway_bind_errors(harness: PlanningHarness) -> None:
+    class GatewayWithBindError(NoopGateway):
+        async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+            return {f"{app}/web/80/tcp": "cannot open port 20000"}
+
+    await harness.store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
+    records = DeploymentRecordActivities(
+        harness.store,
+        single_node_selector(OWNER),
+        "localhost",
+        clock,
+        unexpected_domain_removal,
+        GatewayWithBindError(),
+    )
+    begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="1")
+    deployment = await harness.run(records.begin_change, begin)
+    outcome = FinishInput(
+        deployment=deployment, kind="stop", status="succeeded", progress=DeploymentProgress(app="shop"), notes=("a",)
+    )
+    ended = await harness.run(records.finish_change, outcome)
+    assert ended.notes == ("a", "shop/web/80/tcp: cannot open port 20000")
+
+
+async def test_migration_without_target_provider_fails(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.set_provider_status(one="unreachable")
+    with pytest.raises(InsufficientCapacity):
+        await harness.deploy(ChangeRequest(app="shop", cause="migrate", avoid_providers=("one",)))
+    assert [i.name for i in await harness.store.instances.list(app="shop")] == ["iarnet-shop-web-r1-0"]
+
+
+async def test_rollback_removes_recorded_but_uncreated_instance(harness: PlanningHarness, tmp_path: Path) -> None:
+    """A change that is cancelled after recording its intent leaves a record but no instance."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    asked = await harness.begin(ChangeRequest(app="shop"))
+    plan = await harness.plan(asked)
+    begun = next(op for op in plan.operations if op.spec)
+    assert begun.spec
+    await harness.store.instances.record_intent(begun.spec, begun.provider_id)
+
+    rollback = asked.model_copy(update={"kind": "stop", "compensation": True})
+    rollback_plan = await harness.plan(rollback)
+    assert [(op.kind, op.instance) for op in rollback_plan.operations] == [
+        ("remove", begun.instance),
+        ("release", ""),
+    ]
+
+
+async def test_rollback_waits_for_only_provider(harness: PlanningHarness, tmp_path: Path) -> None:
+    """The provider is restarting, and no other one has capacity."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    back = await harness.begin(ChangeRequest(app="shop", revision=1), compensation=True, reverted_revision=2)
+    await harness.set_provider_status(one="unreachable")
+    with pytest.raises(ProviderUnavailable, match="No provider can host web") as caught:
+        await harness.plan(back)
+    assert caught.value.where == "one"
+    elsewhere = back.request.model_copy(update={"avoid_providers": ("one",)})
+    with pytest.raises(InsufficientCapacity):
+        await harness.plan(back.model_copy(update={"request": elsewhere}))
+    await harness.set_provider_status(one="active")
+    plan = await harness.plan(back)
+    assert [kept.instance for kept in plan.kept] == ["iarnet-shop-web-r1-0"]
+
+
+@pytest.mark.parametrize(
+    ("status", "planned", "after"),
+    [("cancelled", True, "stopped"), ("rolled-back", True, "stopped"), ("cancelled", False, "failed")],
+)
+async def test_first_deployment_rolled_back_without_provider_is_not_running(
+    harness: PlanningHarness, tmp_path: Path, status: DeploymentStatus, planned: bool, after: AppStatus
+) -> None:
+    """Leftovers are removed when the provider returns. Without a plan, they belong to an earlier failed change."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    asked = await harness.begin(ChangeRequest(app="shop"))
+    plan = await harness.plan(asked)
+    await harness.store.instances.record_intent(next(op.spec for op in plan.operations if op.spec), "one")
+    progress = DeploymentProgress(app="shop", revision=plan.revision if planned else 0)
+    outcome = FinishInput(deployment=asked.deployment, kind="deploy", status=status, progress=progress)
+    await harness.run(harness.records.finish_change, outcome)
+    assert (await harness.store.apps.get("shop")).status == after
+
+
+async def test_app_revision_is_updated_before_deployment_finishes(
+    harness: PlanningHarness, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    finish, seen = harness.store.deployments.finish, list[int]()
+
+    async def finished(*args: Any) -> None:
+        seen.append((await harness.store.apps.get("shop")).revision)
+        await finish(*args)
+
+    monkeypatch.setattr(harness.store.deployments, "finish", finished)
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    assert seen == [1]
+
+
+async def test_records_result_when_failed_import_deleted_app(harness: PlanningHarness) -> None:
+    source = GitSource(url="https://example.org/gone.git")
+    begun = await harness.store.deployments.begin(
+        BeginInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="r", git=source)
+    )
+    assert await harness.store.apps.discard(await harness.store.apps.get("gone"), "r")
+    outcome = FinishInput(deployment=begun, kind="deploy", status="failed", progress=DeploymentProgress(app="gone"))
+    await harness.run(harness.records.finish_change, outcome)
+    assert (await harness.store.deployments.get(begun.id)).status == "failed"
+
+
+async def test_required_variables_can_be_set_one_at_a_time(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
+    await harness.import_and_analyze(repository(tmp_path / "repository", compose_DOT_yaml=needs))
+    with pytest.raises(MissingVariable) as refused:
+        await harness.deploy(ChangeRequest(app="shop"))
+    assert "--set web.env.A=VALUE --set web.env.B=VALUE" in refused.value.hint
+    with pytest.raises(MissingVariable, match="not set: B\\."):
+        await harness.deploy(ChangeRequest(app="shop", settings={"web.env.A": "1"}))
+    assert (await harness.deploy(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations
