@@ -1,4 +1,7 @@
-"""Payloads as pydantic values; what does not decode, or is too large, fails at once and is not tried for ever."""
+"""Temporal payload conversion with Pydantic.
+
+Invalid or oversized payloads fail immediately instead of retrying forever.
+"""
 
 import dataclasses
 from collections.abc import Sequence
@@ -14,82 +17,91 @@ from temporalio.contrib.pydantic import (
 )
 from temporalio.converter import CompositePayloadConverter
 
-from activities.errors import application_error
+from activities.errors import to_application_error
 from iarnet.errors import InvalidInput, PayloadTooLarge
-from iarnet.models.base import Request
+from iarnet.models.base import WorkflowRequest
 
-# Temporal refuses payloads above 2 MiB, and a task that tries to send one is tried again without end.
-_LARGEST = 2_000_000
-_HINT = 'Give one JSON object, for example --input \'{"app":"shop"}\'.'
+# Temporal rejects payloads above 2 MiB, and retries a task that sends one indefinitely.
+_MAX_PAYLOAD_BYTES = 2_000_000
+_HINT = 'Pass a single JSON object, for example --input \'{"app":"shop"}\'.'
 
 _adapter = cache(TypeAdapter)
 
 
-class _Json(PydanticJSONPlainPayloadConverter):
-    """Programs of two versions may be at work. What the newer one tells, the older one reads as far as it knows it.
-    What it asks for is written as by hand, without defaults: so only who wants what is new is refused."""
+class _JsonConverter(PydanticJSONPlainPayloadConverter):
+    """JSON conversion that lets processes of different versions work together.
+
+    Unknown fields are ignored, except in workflow requests. Requests are serialized without their defaults, so an
+    older worker rejects only those that use a new feature.
+    """
 
     def to_payload(self, value: Any) -> Payload | None:
-        if isinstance(value, Request):
+        if isinstance(value, WorkflowRequest):
             value = value.model_dump(mode="json", exclude_defaults=True)
         return super().to_payload(value)
 
     def from_payload(self, payload: Payload, type_hint: type | None = None) -> Any:
         kind: Any = type_hint or Any
-        asked = isinstance(kind, type) and issubclass(kind, Request)
-        return _adapter(kind).validate_json(payload.data, extra="forbid" if asked else "ignore")
+        is_request = isinstance(kind, type) and issubclass(kind, WorkflowRequest)
+        return _adapter(kind).validate_json(payload.data, extra="forbid" if is_request else "ignore")
 
 
-# One is made for each run and each of its tasks, and would find out anew how each type is read.
-_PARTS = tuple({**PydanticPayloadConverter().converters, b"json/plain": _Json()}.values())
+# Shared, because a converter is created for every run and task and would rebuild its type adapters each time.
+_CONVERTERS = tuple({**PydanticPayloadConverter().converters, b"json/plain": _JsonConverter()}.values())
 
 
 class StrictPayloadConverter(CompositePayloadConverter):
+    """Payload converter that turns invalid and oversized payloads into non-retryable errors."""
+
     def __init__(self) -> None:
-        super().__init__(*_PARTS)
+        super().__init__(*_CONVERTERS)
 
     def to_payloads(self, values: Sequence[Any]) -> list[Payload]:
+        """Serialize values, failing with `PayloadTooLarge` above 2,000,000 bytes in total."""
         payloads = super().to_payloads(values)
         size = sum(len(payload.data) for payload in payloads)
-        if size > _LARGEST:
-            raise application_error(_too_large(size, values))
+        if size > _MAX_PAYLOAD_BYTES:
+            raise to_application_error(_too_large_error(size, values))
         return payloads
 
     def from_payloads(self, payloads: Sequence[Payload], type_hints: list[type] | None = None) -> list[Any]:
+        """Deserialize payloads, failing with `InvalidInput` if they do not match their types."""
         try:
             values = super().from_payloads(payloads, type_hints)
         except ValidationError as error:
-            raise application_error(_refusal(error)) from None
+            raise to_application_error(_invalid_input_error(error)) from None
         except (KeyError, RuntimeError) as error:
-            raise application_error(InvalidInput(f"The input can't be read: {error}.", hint=_HINT)) from None
+            raise to_application_error(InvalidInput(f"Cannot decode the input: {error}.", hint=_HINT)) from None
         for value, hint in zip(values, type_hints or (), strict=False):
-            _check_kind(value, hint)
+            _require_model(value, hint)
         return values
 
 
-def _check_kind(value: Any, hint: type) -> None:
-    """An encoding other than JSON brings bytes or nothing, whatever was asked for."""
+def _require_model(value: Any, hint: type) -> None:
+    """Reject non-JSON encodings, which decode to bytes or None regardless of the type hint."""
     if isinstance(hint, type) and issubclass(hint, BaseModel) and not isinstance(value, hint):
-        raise application_error(InvalidInput(f"The input is no JSON of a {hint.__name__}.", hint=_HINT))
+        raise to_application_error(
+            InvalidInput(f"The input must be a JSON object of type {hint.__name__}.", hint=_HINT)
+        )
 
 
-def _too_large(size: int, values: Sequence[Any]) -> PayloadTooLarge:
-    what = " and ".join(type(value).__name__ for value in values)
+def _too_large_error(size: int, values: Sequence[Any]) -> PayloadTooLarge:
+    type_names = " and ".join(type(value).__name__ for value in values)
     return PayloadTooLarge(
-        f"{what} of {size:,} bytes is more than a run can carry ({_LARGEST:,}).",
-        where=what,
-        hint="Put what is large into the repository or into files, and name it here.",
+        f"{type_names} of {size:,} bytes exceeds the workflow payload limit of {_MAX_PAYLOAD_BYTES:,} bytes.",
+        where=type_names,
+        hint="Move large values into the repository or into files, and reference them instead.",
     )
 
 
-def _refusal(error: ValidationError) -> InvalidInput:
+def _invalid_input_error(error: ValidationError) -> InvalidInput:
     first = error.errors(include_url=False)[0]
     where = ".".join(str(part) for part in first["loc"]) or "input"
     return InvalidInput(
-        f"The input does not fit {error.title}: {where}: {first['msg']}.",
+        f"The input is not a valid {error.title}: {where}: {first['msg']}.",
         where=where,
         hint=_HINT,
     )
 
 
-CONVERTER = dataclasses.replace(pydantic_data_converter, payload_converter_class=StrictPayloadConverter)
+DATA_CONVERTER = dataclasses.replace(pydantic_data_converter, payload_converter_class=StrictPayloadConverter)

@@ -1,229 +1,252 @@
-"""A whole node in one process, or one side of it: the composition root.
+"""The composition root: runs a whole node, or only its API or worker, in one process.
 
-Nothing else knows which adapter stands behind which port.
+Only this module and `workers.wiring` know which implementation is behind each interface.
 """
 
 import asyncio
 import os
 import signal
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from secrets import token_hex
 
 import structlog
 from temporalio.client import Client, Interceptor, WorkflowExecution
 
-from activities.analysis import Analyzing
-from activities.batch import Batching
-from activities.builds import Building
-from activities.certificates import Certifying, watch_certificate
-from activities.deployments import Recording
-from activities.instances import Deploying
-from activities.node_selection import Placing, always, among_several
-from activities.planning import Planning
-from activities.prepare.host_ports import HostPorts
-from activities.prepare.revisions import Revising
-from activities.reconcile import Reconciling
-from activities.sources import Sourcing
-from activities.watches import Watching
-from api.context import Services
-from iarnet.analysis.corrections import apply_corrections
-from iarnet.analysis_service.project_paths import Projects
+from activities.analysis import AnalysisActivities
+from activities.batch import BatchActivities
+from activities.builds import BuildActivities
+from activities.certificates import CertificateActivities, ensure_certificate_watch
+from activities.deployments import DeploymentRecordActivities
+from activities.instances import InstanceActivities
+from activities.node_selection import NodeSelectionActivities, shared_store_selector, single_node_selector
+from activities.planning import PlanningActivities
+from activities.prepare.host_ports import HostPortAllocator
+from activities.prepare.revisions import RevisionResolver
+from activities.reconcile import ReconcileActivities
+from activities.sources import SourceActivities
+from activities.watches import WatchActivities
+from api.context import ApiContext
+from iarnet.analysis.overrides import apply_overrides
+from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.lazy import LateBuilder
-from iarnet.config.settings import Loaded, Settings
+from iarnet.builds.lazy import LazyBuilder
+from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import PrerequisiteMissing
-from iarnet.gateway.composite import Together
-from iarnet.gateway.refresh_loop import follow
+from iarnet.gateway.composite import CompositeGateway
+from iarnet.gateway.refresh_loop import run_refresh_loop
 from iarnet.models.resources import Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
-from iarnet.monitoring.registry import NodeMonitors
+from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.observability import logging
 from iarnet.providers.base import Provider
-from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_sockets
+from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_docker_sockets
 from iarnet.runtime import fault_injection
-from iarnet.secrets.sealed import SealedSecrets
-from iarnet.sources.git import GitSources
-from iarnet.store.open import open_store
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sources.git import GitSourceStore
+from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from workers import pools
-from workers.pools import Activities
-from workers.process import data_directory, documentation, mode, roles
-from workers.process.grpc_server import answering
-from workers.process.http_server import serving
-from workers.process.roles import Role
-from workers.recovery.stale_activities import Former, identity
-from workers.recovery.startup_sweep import is_open, sweep
+from workers.pools import ActivityGroups
+from workers.process import data_directory, mode, roles
+from workers.process.grpc_server import run_grpc_server
+from workers.process.http_server import format_docs_url, run_http_server
+from workers.process.roles import ProcessRole
+from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
+from workers.recovery.startup_sweep import is_workflow_running, start_missing_workflows
 from workers.temporal import client, log_forwarding, replay, versioning
-from workers.temporal.unpin import unpin_for_ever
+from workers.temporal.unpin import run_unpin_loop
 from workers.wiring import analysis
-from workers.wiring.gateways import NodeGateways, gateways
-from workers.wiring.issuers import NodeIssuers
-from workers.wiring.providers import Attachments
-from workers.wiring.providers_readonly import keep
-from workers.wiring.remote_gateways import Remotes, base
+from workers.wiring.gateways import NodeGateways, open_node_gateways
+from workers.wiring.issuers import CertificateIssuers
+from workers.wiring.providers import ProviderSupervisor
+from workers.wiring.providers_readonly import sync_provider_clients
+from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 
 log = structlog.get_logger()
 
 
 @dataclass(frozen=True)
-class Node:
-    """A running node. `url` is where its API answers, empty without one; `runs` the page of the Temporal web UI
-    that lists its runs, or empty."""
+class RunningNode:
+    """A running node.
+
+    Attributes:
+        url: Base URL of the API; empty for a worker.
+        workflows_url: The node's workflow list in the Temporal web UI; empty if unknown.
+        token: The API token.
+    """
 
     url: str
-    runs: str
+    workflows_url: str
     token: str
 
 
 @dataclass(frozen=True)
-class Adapters:
-    """Everything behind a port that does not need Temporal. `owner` marks what they make."""
+class NodeAdapters:
+    """The node's adapters that do not depend on Temporal. `owner` labels the resources they create."""
 
     owner: str
     store: SqlStore
-    secrets: SealedSecrets
-    sources: GitSources
+    secrets: EncryptedSecretStore
+    sources: GitSourceStore
     providers: ProviderRegistry
-    builder: LateBuilder
+    builder: LazyBuilder
     gateways: NodeGateways
-    remotes: Remotes
-    issuers: NodeIssuers
-    monitors: NodeMonitors
+    remote_gateways: RemoteGateways
+    issuers: CertificateIssuers
+    monitors: ProviderMonitorRegistry
 
 
-def main(loaded: Loaded, environ: Mapping[str, str], role: Role = "node") -> None:
-    """`iarnet up`, `iarnet api`, `iarnet worker`: until SIGTERM or SIGINT."""
-    settings = roles.settled(mode.settled(loaded.settings, environ), role)
-    fault_injection.arm(environ.get("IARNET_FAULTS", ""))
-    with data_directory.held(settings.data_dir):
-        asyncio.run(_until_told(settings, role))
+def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
+    """Run `iarnet up`, `iarnet api` or `iarnet worker` until SIGTERM or SIGINT."""
+    settings = roles.apply_role(mode.resolve_mode(loaded.settings, environ), role)
+    fault_injection.enable_faults(environ.get("IARNET_FAULTS", ""))
+    with data_directory.lock_data_directory(settings.data_dir):
+        asyncio.run(_run_until_signal(settings, role))
 
 
 @asynccontextmanager
-async def running(settings: Settings, role: Role = "node", beside: Sequence[Provider] = ()) -> AsyncIterator[Node]:
-    """A node, up; it ends cleanly with the block. The data directory must be held, mode and role be settled.
+async def run_node(
+    settings: Settings, role: ProcessRole = "node", extra_providers: Sequence[Provider] = ()
+) -> AsyncIterator[RunningNode]:
+    """Run a node for the duration of the block, and shut it down cleanly.
 
-    `beside`: providers that it has besides those that it finds and those that are registered.
+    The caller must hold the data directory lock and have resolved the mode and role in `settings`. `extra_providers`
+    are attached in addition to the detected and registered ones.
     """
     async with AsyncExitStack() as stack:
-        adapters = await _adapters(stack, settings)
-        interceptors = await _traces(stack, settings)
-        itself = identity(settings.node_name)
-        connected = await stack.enter_async_context(client.connection(settings, itself, interceptors))
-        attachments = _attachments(settings, adapters, connected.client, role)
-        before = Former(connected.client, None if settings.temporal.address else clock())
+        adapters = await _create_adapters(stack, settings)
+        interceptors = await _start_tracing(stack, settings)
+        worker_identity = new_worker_identity(settings.node_name)
+        connected = await stack.enter_async_context(client.connect_temporal(settings, worker_identity, interceptors))
+        supervisor = _create_provider_supervisor(settings, adapters, connected.client, role)
+        recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
         if role == "api":
-            reading = keep(adapters.providers, adapters.store, attachments.docker_urls)
-            stack.callback(asyncio.create_task(reading).cancel)
+            provider_sync = sync_provider_clients(adapters.providers, adapters.store, supervisor.docker_urls)
+            stack.callback(asyncio.create_task(provider_sync).cancel)
         else:
-            watches = await _work(stack, settings, adapters, attachments, connected.client, before, beside)
-        token = data_directory.token(settings.token_file)
+            watches = await _start_workers(
+                stack, settings, adapters, supervisor, connected.client, recovery, extra_providers
+            )
+        token = data_directory.read_or_create_token(settings.token_file)
         url = ""
         if role != "worker":
-            services = _services(settings, adapters, attachments, connected, token)
-            url = await stack.enter_async_context(serving(settings, services))
+            services = _create_api_context(settings, adapters, supervisor, connected, token)
+            url = await stack.enter_async_context(run_http_server(settings, services))
             settings.address_file.write_text(url)
             stack.callback(settings.address_file.unlink, missing_ok=True)
-            await stack.enter_async_context(answering(settings, _projects(settings, adapters), token))
-        # The watches of applications come last: they are many, and rarely busy.
-        stack.callback(asyncio.create_task(before.release_later(watches)).cancel)
+            await stack.enter_async_context(
+                run_grpc_server(settings, _create_project_resolver(settings, adapters), token)
+            )
+        # Health watches are recovered last: there are many, and they are rarely busy.
+        stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
         log.info("ready", role=role, url=url, temporal_ui=connected.ui, node=settings.node_name)
-        yield Node(url, connected.runs, token)
+        yield RunningNode(url, connected.workflows_url, token)
         log.info("stopping")
 
 
-async def _traces(stack: AsyncExitStack, settings: Settings) -> Sequence[Interceptor]:
+async def _start_tracing(stack: AsyncExitStack, settings: Settings) -> Sequence[Interceptor]:
     if not settings.telemetry.endpoint:
         return []
     try:
-        telemetry = await asyncio.to_thread(import_module, "workers.process.telemetry")
+        exporting = await asyncio.to_thread(_create_trace_export, settings)
     except ImportError as error:
-        # `xds-protos` has old copies of some of its files, and an installer may have put them on top.
+        # `xds-protos` ships old copies of some OpenTelemetry files, and an installer may overwrite the new ones.
         raise PrerequisiteMissing(
-            f"Traces can't be sent with what is installed: {error}",
+            f"Cannot export traces with the installed packages: {error}",
             where="telemetry.endpoint",
             hint="pip install --force-reinstall --no-deps opentelemetry-proto googleapis-common-protos",
         ) from error
-    made: Sequence[Interceptor] = await stack.enter_async_context(
-        telemetry.tracing_to(settings.telemetry.endpoint, settings.node_name)
-    )
-    return made
+    return await stack.enter_async_context(exporting)
 
 
-async def _work(
+def _create_trace_export(settings: Settings) -> AbstractAsyncContextManager[Sequence[Interceptor]]:
+    # Imported lazily: most nodes export no traces.
+    from workers.process.telemetry import export_traces
+
+    return export_traces(settings.telemetry.endpoint, settings.node_name)
+
+
+async def _start_workers(
     stack: AsyncExitStack,
     settings: Settings,
-    adapters: Adapters,
-    attachments: Attachments,
+    adapters: NodeAdapters,
+    supervisor: ProviderSupervisor,
     client: Client,
-    before: Former,
-    beside: Sequence[Provider],
+    recovery: StaleActivityRecovery,
+    extra_providers: Sequence[Provider],
 ) -> Sequence[WorkflowExecution]:
-    """Providers are attached and watched, and the queues of this node are served, until the stack ends. Returns the
-    watches of applications, of which a former process may hold something."""
-    watching = Watching(
-        adapters.store, adapters.providers, adapters.monitors, adapters.gateways, client, adapters.secrets, clock
+    """Attach providers and run this node's workers until the stack closes.
+
+    Returns:
+        The health watches, whose stale activities are still to be recovered.
+    """
+    watch_activities = WatchActivities(
+        adapters.store, adapters.providers, adapters.monitors, adapters.gateways, client, adapters.secrets, utc_now
     )
-    for provider in beside:
-        await attachments.take(provider)
-    await stack.enter_async_context(attachments.looking())
-    activities = _activities(settings, adapters, watching, client)
+    for provider in extra_providers:
+        await supervisor.attach_existing(provider)
+    await stack.enter_async_context(supervisor.supervise())
+    activities = _create_activities(settings, adapters, watch_activities, client)
     build = settings.temporal.build_id
-    pool = pools.workers(client, settings.node_name, activities, adapters.secrets, build)
-    await stack.enter_async_context(pools.serving(pool))
+    pool = pools.create_workers(client, settings.node_name, activities, adapters.secrets, build)
+    await stack.enter_async_context(pools.run_workers(pool))
     if build:
-        await versioning.take_over(client, build)
-        stack.callback(asyncio.create_task(unpin_for_ever(client)).cancel)
+        await versioning.set_current_version(client, build)
+        stack.callback(asyncio.create_task(run_unpin_loop(client)).cancel)
     if settings.shares_store and settings.gateway.enabled:
-        stack.callback(asyncio.create_task(follow(_together(settings, adapters))).cancel)
-    return await _resume(adapters.store, watching, client, before)
+        stack.callback(asyncio.create_task(run_refresh_loop(_create_composite_gateway(settings, adapters))).cancel)
+    return await _recover(adapters.store, watch_activities, client, recovery)
 
 
-async def _resume(store: SqlStore, watching: Watching, client: Client, before: Former) -> Sequence[WorkflowExecution]:
-    """What a former process has left, but for the watches of applications, which are returned."""
-    runs = await before.runs()
+async def _recover(
+    store: SqlStore, watch_activities: WatchActivities, client: Client, recovery: StaleActivityRecovery
+) -> Sequence[WorkflowExecution]:
+    """Recover the previous process's work, except for the health watches, which are returned."""
+    runs = await recovery.list_open_runs()
     watches = [run for run in runs if run.workflow_type == "HealthWatch"]
     others = [run for run in runs if run.workflow_type != "HealthWatch"]
-    await before.release(others)
-    await sweep(client, store, watching, {run.id for run in runs})
+    await recovery.recover(others)
+    await start_missing_workflows(client, store, watch_activities, {run.id for run in runs})
     return watches
 
 
-def clock() -> datetime:
+def utc_now() -> datetime:
+    """Return the current UTC time."""
     return datetime.now(UTC)
 
 
-async def _until_told(settings: Settings, role: Role) -> None:
-    logging.configure(settings.logging)
-    log_forwarding.take_over()
-    told = asyncio.Event()
+async def _run_until_signal(settings: Settings, role: ProcessRole) -> None:
+    logging.configure_logging(settings.logging)
+    log_forwarding.forward_core_logs()
+    stop_requested = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, told.set)
-    async with running(settings, role) as node:
+        asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
+    async with run_node(settings, role) as node:
         if node.url:
-            print(f"IARNet is up.  API and docs: {documentation.address(node.url, node.token)}", flush=True)
+            print(f"IARNet is up.  API and docs: {format_docs_url(node.url, node.token)}", flush=True)
         else:
-            print(f"IARNet is up.  This worker is the node {settings.node_name}.", flush=True)
-        if node.runs:
-            print(f"               Temporal:     {node.runs}", flush=True)
-        await told.wait()
+            print(f"IARNet is up.  Running as worker node {settings.node_name}.", flush=True)
+        if node.workflows_url:
+            print(f"               Temporal:     {node.workflows_url}", flush=True)
+        await stop_requested.wait()
 
 
-async def _adapters(stack: AsyncExitStack, settings: Settings) -> Adapters:
-    store = await open_store(settings.database_url, clock)
+async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAdapters:
+    store = await open_store(settings.database_url, utc_now)
     stack.push_async_callback(store.aclose)
-    owner = await store.installation.owner(f"{settings.node_name}-{token_hex(3)}")
-    secrets = SealedSecrets.open(store.secrets, settings.secrets.key_file)
+    owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
+    secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file)
     await secrets.check()
-    logging.configure(settings.logging, secrets.redact)
-    sources = analysis.git_sources(settings, secrets, settings.workspace_dir, store.facts.source_of)
+    logging.configure_logging(settings.logging, secrets.redact)
+    sources = analysis.create_source_store(
+        settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree
+    )
     providers = ProviderRegistry(
         node=settings.node_name,
         owner=owner,
@@ -231,56 +254,64 @@ async def _adapters(stack: AsyncExitStack, settings: Settings) -> Adapters:
         docker=DockerOptions(
             network_pool=settings.docker.network_pool,
             publish_address=settings.docker.publish_address,
-            local=mode.local_provider(settings),
+            local_id=mode.get_local_provider_id(settings),
             gateway=settings.gateway.enabled,
-            companion=base(settings),
+            gateway_image=get_gateway_image(settings),
         ),
     )
     stack.push_async_callback(providers.aclose)
-    remotes = Remotes(settings, store, secrets)
-    stack.push_async_callback(remotes.aclose)
-    leading = await stack.enter_async_context(gateways(settings, store, secrets, remotes.gateways))
-    monitors = NodeMonitors(partial(_monitor, settings, store, owner, leading))
+    remote_gateways = RemoteGateways(settings, store, secrets)
+    stack.push_async_callback(remote_gateways.aclose)
+    node_gateways = await stack.enter_async_context(
+        open_node_gateways(settings, store, secrets, remote_gateways.list_gateways)
+    )
+    monitors = ProviderMonitorRegistry(partial(_create_monitor, settings, store, owner, node_gateways))
     stack.push_async_callback(monitors.aclose)
-    builder = LateBuilder(partial(_builder, settings, sources, secrets))
-    issuers = NodeIssuers(settings, secrets, clock)
-    return Adapters(owner, store, secrets, sources, providers, builder, leading, remotes, issuers, monitors)
+    builder = LazyBuilder(partial(_create_builder, settings, sources, secrets))
+    issuers = CertificateIssuers(settings, secrets, utc_now)
+    return NodeAdapters(
+        owner, store, secrets, sources, providers, builder, node_gateways, remote_gateways, issuers, monitors
+    )
 
 
-def _attachments(settings: Settings, adapters: Adapters, client: Client, role: Role) -> Attachments:
-    attaches = role != "api" and mode.is_home(settings)
-    if role != "api" and not attaches:
-        log.info("registered providers are left to other nodes", hint="Set node_name to have them here.")
-    return Attachments(
+def _create_provider_supervisor(
+    settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole
+) -> ProviderSupervisor:
+    can_own_providers = role != "api" and mode.can_own_providers(settings)
+    if role != "api" and not can_own_providers:
+        log.info("registered providers are left to other nodes", hint="Set node_name to attach them to this node.")
+    return ProviderSupervisor(
         node=settings.node_name,
         providers=adapters.providers,
         store=adapters.store,
         monitors=adapters.monitors,
         builder=adapters.builder,
-        remotes=adapters.remotes,
+        remote_gateways=adapters.remote_gateways,
         client=client,
-        local=mode.local_provider(settings),
+        local_provider_id=mode.get_local_provider_id(settings),
         docker_urls=_docker_urls(settings),
-        shared=settings.shares_store,
-        attaches=attaches,
-        clock=clock,
+        shares_store=settings.shares_store,
+        can_own_providers=can_own_providers,
+        clock=utc_now,
     )
 
 
 def _docker_urls(settings: Settings) -> tuple[str, ...]:
-    """Where this machine's engine may be."""
-    if not mode.looks_for_docker(settings):
-        log.info("no Docker of this machine is used", mode=settings.mode, docker_host=settings.docker.host)
+    """Return the URLs at which to look for the local Docker engine."""
+    if not mode.uses_local_docker(settings):
+        log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
         return ()
-    return (settings.docker.host,) if settings.docker.host else default_sockets(Path.home(), os.getuid())
+    return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())
 
 
-def _builder(settings: Settings, sources: GitSources, secrets: SealedSecrets, docker_url: str) -> DockerBuilder:
+def _create_builder(
+    settings: Settings, sources: GitSourceStore, secrets: EncryptedSecretStore, docker_url: str
+) -> DockerBuilder:
     builds = settings.builds
     return DockerBuilder(
         docker_url,
         sources,
-        clock=clock,
+        clock=utc_now,
         network=builds.network,
         args=builds.args,
         base_images=builds.base_images,
@@ -291,106 +322,120 @@ def _builder(settings: Settings, sources: GitSources, secrets: SealedSecrets, do
     )
 
 
-def _monitor(
-    settings: Settings, store: SqlStore, owner: str, leading: NodeGateways, provider: Provider
+def _create_monitor(
+    settings: Settings, store: SqlStore, owner: str, node_gateways: NodeGateways, provider: Provider
 ) -> ProviderMonitor:
-    """What is kept back and capped is of this machine, so it concerns its own provider only."""
+    """Create a provider's monitor. Resource limits and the system reserve apply only to the local provider."""
 
     def cap(total: Resources) -> Resources:
         if provider.info.origin != "internal":
             return total
-        return settings.resource_limits.cap(total).minus(settings.system_reserve.resources())
+        return settings.resource_limits.cap(total).minus(settings.system_reserve.to_resources())
 
-    return ProviderMonitor(provider, store, owner, clock, cap, leading.get(provider.info.id))
+    return ProviderMonitor(provider, store, owner, utc_now, cap, node_gateways.get(provider.info.id))
 
 
-def _activities(settings: Settings, adapters: Adapters, watching: Watching, client: Client) -> Activities:
+def _create_activities(
+    settings: Settings, adapters: NodeAdapters, watch_activities: WatchActivities, client: Client
+) -> ActivityGroups:
     store, providers, secrets, sources = adapters.store, adapters.providers, adapters.secrets, adapters.sources
     node = settings.node_name
-    revising = Revising(store, sources, secrets, adapters.builder.name_image, apply_corrections, clock)
-    ports = HostPorts(store.ledger, settings.docker.port_range)
+    revisions = RevisionResolver(store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now)
+    ports = HostPortAllocator(store.ledger, settings.docker.port_range)
     https_port = settings.gateway.https_port
-    planning = Planning(store, providers, ports, revising, adapters.owner, node, clock, https_port)
-    sourcing = Sourcing(store, sources, secrets, adapters.builder, clock)
-    analyzing = Analyzing(store, analysis.analyser(settings, sources))
-    deploying = Deploying(store, providers, adapters.builder, adapters.gateways, adapters.monitors.handling)
-    building = Building(store, adapters.builder)
-    unnamed = partial(watch_certificate, client, changed=True)
-    carrier = among_several(node, store, clock) if settings.shares_store else always(node)
-    together = _together(settings, adapters)
-    recording = Recording(store, carrier, "localhost", clock, unnamed, together)
-    placing = Placing(carrier)
-    reconciling = Reconciling(
+    planning_activities = PlanningActivities(
+        store, providers, ports, revisions, adapters.owner, node, utc_now, https_port
+    )
+    source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
+    analysis_activities = AnalysisActivities(store, analysis.create_analyzer(settings, sources))
+    instance_activities = InstanceActivities(
+        store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events
+    )
+    build_activities = BuildActivities(store, adapters.builder)
+    notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
+    node_selector = (
+        shared_store_selector(node, store, utc_now) if settings.shares_store else single_node_selector(node)
+    )
+    gateway = _create_composite_gateway(settings, adapters)
+    record_activities = DeploymentRecordActivities(
+        store, node_selector, "localhost", utc_now, notify_domain_removed, gateway
+    )
+    selection_activities = NodeSelectionActivities(node_selector)
+    reconcile_activities = ReconcileActivities(
         store,
         providers,
         adapters.gateways,
         secrets,
         adapters.owner,
-        clock,
-        start_change=watching.start_change,
-        is_open=partial(is_open, client),
+        utc_now,
+        start_change=watch_activities.start_change,
+        is_open=partial(is_workflow_running, client),
     )
-    certifying = Certifying(store, secrets, together, adapters.issuers.by_kind, clock)
-    return Activities(
-        anywhere=[
-            recording.begin_change,
-            recording.get_analyzed_commit,
-            recording.finish_change,
-            planning.prepare_change,
-            placing.select_node,
-            watching.list_restart_targets,
-            watching.mark_degraded,
-            watching.mark_recovered,
-            watching.start_change,
-            watching.is_change_running,
-            watching.ensure_watch,
-            watching.signal_health_watch,
-            watching.get_home_node,
-            watching.list_provider_apps,
-            certifying.get_certificate_status,
-            certifying.set_domain_error,
-            certifying.delete_certificate_keys,
+    certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
+    return ActivityGroups(
+        shared=[
+            record_activities.begin_change,
+            record_activities.get_analyzed_commit,
+            record_activities.finish_change,
+            planning_activities.prepare_change,
+            selection_activities.select_node,
+            watch_activities.list_restart_targets,
+            watch_activities.mark_degraded,
+            watch_activities.mark_recovered,
+            watch_activities.start_change,
+            watch_activities.is_change_running,
+            watch_activities.ensure_watch,
+            watch_activities.signal_health_watch,
+            watch_activities.get_home_node,
+            watch_activities.list_provider_apps,
+            certificate_activities.get_certificate_status,
+            certificate_activities.set_domain_error,
+            certificate_activities.delete_certificate_keys,
         ],
-        here=[
-            sourcing.import_source,
-            sourcing.delete_source,
-            analyzing.analyze_source,
-            planning.select_providers,
-            deploying.serve_app,
-            deploying.pull_image,
-            deploying.deploy_instance,
-            deploying.await_instance,
-            deploying.remove_instance,
-            deploying.release_provider,
-            Batching(deploying, secrets).execute_batch,
-            watching.restart_instance,
-            certifying.issue_certificate,
-            reconciling.reconcile_provider,
+        node_local=[
+            source_activities.import_source,
+            source_activities.delete_source,
+            analysis_activities.analyze_source,
+            planning_activities.select_providers,
+            instance_activities.serve_app,
+            instance_activities.pull_image,
+            instance_activities.deploy_instance,
+            instance_activities.await_instance,
+            instance_activities.remove_instance,
+            instance_activities.release_provider,
+            BatchActivities(instance_activities, secrets).execute_batch,
+            watch_activities.restart_instance,
+            certificate_activities.issue_certificate,
+            reconcile_activities.reconcile_provider,
         ],
-        watches=[watching.follow_provider],
-        builds=[building.build_image],
+        watches=[watch_activities.follow_provider],
+        builds=[build_activities.build_image],
     )
 
 
-def _together(settings: Settings, adapters: Adapters) -> Together:
-    return Together(adapters.gateways.all, adapters.store.traffic, mode.local_provider(settings))
+def _create_composite_gateway(settings: Settings, adapters: NodeAdapters) -> CompositeGateway:
+    return CompositeGateway(adapters.gateways.all, adapters.store.traffic, mode.get_local_provider_id(settings))
 
 
-def _projects(settings: Settings, adapters: Adapters) -> Projects:
+def _create_project_resolver(settings: Settings, adapters: NodeAdapters) -> ProjectPathResolver:
     limits = settings.git
-    return Projects(
+    return ProjectPathResolver(
         settings.workspace_dir,
-        adapters.store.facts,
+        adapters.store.revisions,
         adapters.sources,
         max_bytes=limits.max_bytes,
         max_files=limits.max_files,
     )
 
 
-def _services(
-    settings: Settings, adapters: Adapters, attachments: Attachments, connected: client.Connection, token: str
-) -> Services:
-    return Services(
+def _create_api_context(
+    settings: Settings,
+    adapters: NodeAdapters,
+    supervisor: ProviderSupervisor,
+    connected: client.TemporalConnection,
+    token: str,
+) -> ApiContext:
+    return ApiContext(
         store=adapters.store,
         temporal=connected.client,
         providers=adapters.providers,
@@ -399,15 +444,17 @@ def _services(
         node=settings.node_name,
         owner=adapters.owner,
         namespace=settings.temporal.namespace,
-        clock=clock,
-        add_provider=attachments.add,
-        remove_provider=attachments.remove,
-        replay=partial(replay.replay, connected.client),
-        analyze=analysis.unimported(settings, adapters.secrets).analyze,
-        gateway=_together(settings, adapters) if settings.gateway.enabled or not attachments.attaches else None,
+        clock=utc_now,
+        add_provider=supervisor.add,
+        remove_provider=supervisor.remove,
+        replay=partial(replay.replay_workflow, connected.client),
+        analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
+        gateway=_create_composite_gateway(settings, adapters)
+        if settings.gateway.enabled or not supervisor.can_own_providers
+        else None,
         http_port=settings.gateway.http_port,
         https_port=settings.gateway.https_port,
-        authority=adapters.issuers.authority,
+        authority=adapters.issuers.get_ca_certificate,
         temporal_ui=connected.ui,
         allowed_hosts=(*settings.allowed_hosts, settings.api_address.host),
     )

@@ -1,6 +1,6 @@
-"""The workers of a node: effects, watches that only wait, and builds, which wait for their turn.
+"""The Temporal workers of a node, with separate task queues for workflows, operations, watches and builds.
 
-One pool for all would let a hundred waiting activities stop the node.
+In a single pool, a hundred waiting activities would take all slots and stall the node.
 """
 
 import asyncio
@@ -13,81 +13,88 @@ from typing import Any
 from temporalio.client import Client
 from temporalio.worker import Worker
 
-from activities.errors import FailureInterceptor
-from activities.options import QUEUE, builds_queue, node_queue, watches_queue
-from iarnet.secrets.base import Secrets
-from workers.registry import WORKFLOWS
+from activities.errors import ActivityFailureInterceptor
+from activities.options import SHARED_TASK_QUEUE, build_task_queue, node_task_queue, watch_task_queue
+from iarnet.secrets.base import SecretStore
 from workers.temporal import versioning
-from workflows.runtime.interceptor import RunInterceptor
-from workflows.unknown_type import Unknown
+from workflows.registry import WORKFLOWS
+from workflows.runtime.interceptor import WorkflowFailureInterceptor
+from workflows.unknown_type import UnknownWorkflow
 
-_STICKY_S = 1.0
-# An activity that is cut short is taken up again after the restart: a clean stop needn't wait for it.
-_GRACE_S = 1.0
+_STICKY_TIMEOUT_S = 1.0
+# An interrupted activity is retried after the restart, so a clean shutdown need not wait for it.
+_SHUTDOWN_GRACE_S = 1.0
 
 
 @dataclass(frozen=True)
-class Activities:
-    """`anywhere` needs only the store; `here` touches what this node alone can reach."""
+class ActivityGroups:
+    """A node's activities, grouped by task queue.
 
-    anywhere: Sequence[Any]
-    here: Sequence[Any]
+    Attributes:
+        shared: Need only the store, so any node can run them.
+        node_local: Use resources that only this node can reach.
+    """
+
+    shared: Sequence[Any]
+    node_local: Sequence[Any]
     watches: Sequence[Any]
     builds: Sequence[Any]
 
 
-def workers(client: Client, node: str, activities: Activities, secrets: Secrets, build: str = "") -> list[Worker]:
-    """`iarnet` runs workflows and what any node can do; the other queues are this node's own.
+def create_workers(
+    client: Client, node: str, activities: ActivityGroups, secrets: SecretStore, build_id: str = ""
+) -> list[Worker]:
+    """Create the workers of the shared task queue, which runs the workflows, and of this node's own queues.
 
-    After a kill, a run waits for its sticky queue to time out: 10 s by default, 1 s here. With a `build`, runs stay
-    on workers of the build that they began on; what a node alone can do any build of it does.
+    The sticky queue timeout is 1 s instead of 10 s, because runs wait for it after a crash. With `build_id`, runs are
+    pinned to the version they started on; the node's own queues are never versioned.
     """
     common: dict[str, Any] = {
-        "interceptors": [FailureInterceptor(secrets), RunInterceptor()],
-        "graceful_shutdown_timeout": timedelta(seconds=_GRACE_S),
+        "interceptors": [ActivityFailureInterceptor(secrets), WorkflowFailureInterceptor()],
+        "graceful_shutdown_timeout": timedelta(seconds=_SHUTDOWN_GRACE_S),
         "max_heartbeat_throttle_interval": timedelta(seconds=1),
         "default_heartbeat_throttle_interval": timedelta(seconds=1),
     }
     return [
         Worker(
             client,
-            task_queue=QUEUE,
-            workflows=[*WORKFLOWS, Unknown],
-            activities=[*activities.anywhere],
-            sticky_queue_schedule_to_start_timeout=timedelta(seconds=_STICKY_S),
+            task_queue=SHARED_TASK_QUEUE,
+            workflows=[*WORKFLOWS, UnknownWorkflow],
+            activities=[*activities.shared],
+            sticky_queue_schedule_to_start_timeout=timedelta(seconds=_STICKY_TIMEOUT_S),
             max_concurrent_activities=100,
-            **common | versioning.options(build),
+            **common | versioning.workflow_worker_options(build_id),
         ),
         Worker(
             client,
-            task_queue=node_queue(node),
-            activities=[*activities.anywhere, *activities.here],
+            task_queue=node_task_queue(node),
+            activities=[*activities.shared, *activities.node_local],
             max_concurrent_activities=400,
             **common,
-            **versioning.unversioned(),
+            **versioning.unversioned_worker_options(),
         ),
         Worker(
             client,
-            task_queue=watches_queue(node),
+            task_queue=watch_task_queue(node),
             activities=[*activities.watches],
             max_concurrent_activities=200,
-            **versioning.unversioned(),
-            **common | {"graceful_shutdown_timeout": timedelta()},  # a watch never ends by itself
+            **versioning.unversioned_worker_options(),
+            **common | {"graceful_shutdown_timeout": timedelta()},  # a watch never finishes on its own
         ),
         Worker(
             client,
-            task_queue=builds_queue(node),
+            task_queue=build_task_queue(node),
             activities=[*activities.builds],
             max_concurrent_activities=400,
             **common,
-            **versioning.unversioned(),
+            **versioning.unversioned_worker_options(),
         ),
     ]
 
 
 @asynccontextmanager
-async def serving(pool: Sequence[Worker]) -> AsyncIterator[None]:
-    """They work until the block ends, and then stop together."""
+async def run_workers(pool: Sequence[Worker]) -> AsyncIterator[None]:
+    """Run the workers for the duration of the block, then shut them down concurrently."""
     async with AsyncExitStack() as stack:
         for worker in pool:
             await stack.enter_async_context(worker)

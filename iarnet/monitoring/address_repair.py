@@ -1,4 +1,4 @@
-"""The addresses of services stay, also where somebody cleans up the engine."""
+"""Restores service addresses after a user prunes the engine's networks."""
 
 from collections.abc import Mapping
 
@@ -6,40 +6,42 @@ import structlog
 
 from iarnet.errors import IarnetError, NotFound
 from iarnet.providers.base import Provider
-from iarnet.store.base import Traffic
+from iarnet.store.base import TrafficRepository
 
 log = structlog.get_logger()
 
 
-class Addresses:
-    """Of the services on one provider, those beside the network of their app. An engine takes what is there for such
-    an address for something that nobody uses, and removes it with the rest (`docker system prune`)."""
+class ServiceAddressRepairer:
+    """Keeps the additional gateway addresses of one provider's services in place.
 
-    def __init__(self, provider: Provider, traffic: Traffic) -> None:
+    Each such address has its own network without containers, which `docker system prune` removes as unused.
+    """
+
+    def __init__(self, provider: Provider, traffic: TrafficRepository) -> None:
         self._provider = provider
         self._traffic = traffic
         self._version = -1
-        self._known: Mapping[tuple[str, int], str] = {}
+        self._addresses: Mapping[tuple[str, int], str] = {}
 
-    async def keep(self) -> None:
-        """Make again what is missing. To be called from time to time."""
-        version = await self._traffic.version()
+    async def repair(self) -> None:
+        """Re-create any missing address. Call it periodically."""
+        version = await self._traffic.get_version()
         if version != self._version:
-            services = await self._traffic.services(provider_id=self._provider.info.id)
-            self._known = {(s.app, s.address_index): s.address for s in services if s.address_index}
+            services = await self._traffic.list_services(provider_id=self._provider.info.id)
+            self._addresses = {(s.app, s.address_index): s.address for s in services if s.address_index}
             self._version = version
-        for (app, slot), address in self._known.items():
-            await self._check(app, slot, address)
+        for (app, address_index), address in self._addresses.items():
+            await self._repair_address(app, address_index, address)
 
-    async def _check(self, app: str, slot: int, address: str) -> None:
+    async def _repair_address(self, app: str, address_index: int, address: str) -> None:
         try:
-            found = await self._provider.network(app, slot)
+            found = await self._provider.ensure_network(app, address_index)
         except NotFound:
-            # The app has left meanwhile.
+            # The app was removed from this provider in the meantime.
             return
         except IarnetError as error:
-            log.warning("an address can't be kept", app=app, address=address, problem=error.message)
+            log.warning("failed to restore service address", app=app, address=address, problem=error.message)
             return
         if found.address != address:
-            hint = "give it back, or deploy the app anew"
-            log.warning("an address was taken by somebody else", app=app, address=address, hint=hint)
+            hint = "Free the address, or redeploy the app."
+            log.warning("service address taken by another network", app=app, address=address, hint=hint)

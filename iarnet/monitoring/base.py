@@ -1,13 +1,16 @@
-"""What one causes oneself by an effect on an instance, and which therefore is no news."""
+"""Provider events that our own operations cause. The monitor drops them if the operation succeeds."""
 
 from collections.abc import Callable, Collection
 from contextlib import AbstractAsyncContextManager
 
-from iarnet.models.provider import EventKind
+from iarnet.models.provider import ProviderEventKind
 
-BY_DEPLOYING = frozenset[EventKind]({"started"})
-BY_REMOVING = frozenset[EventKind]({"died", "oom", "removed"})
-BY_RESTARTING = frozenset[EventKind]({"died", "started"})
+EXPECTED_DEPLOY_EVENTS = frozenset[ProviderEventKind]({"started"})
+EXPECTED_REMOVE_EVENTS = frozenset[ProviderEventKind]({"died", "oom", "removed"})
+EXPECTED_RESTART_EVENTS = frozenset[ProviderEventKind]({"died", "started"})
 
-Handling = Callable[[str, str, Collection[EventKind]], AbstractAsyncContextManager[None]]
-"""(provider, instance, kinds of events): what happens meanwhile is told afterwards, these only if it goes wrong."""
+ExpectEvents = Callable[[str, str, Collection[ProviderEventKind]], AbstractAsyncContextManager[None]]
+"""Takes a provider ID, an instance name and the expected event kinds, and returns a context manager.
+
+The instance's events are buffered until the block exits. Expected ones are published only if the block raises.
+"""

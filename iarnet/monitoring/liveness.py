@@ -1,4 +1,4 @@
-"""Finding instances that run and no longer answer."""
+"""Liveness probes, which detect running instances that no longer respond."""
 
 import asyncio
 import time
@@ -14,18 +14,21 @@ from iarnet.models.provider import ProviderEvent
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
 
-_ROUND_S = 1.0
-# Of what was running before anybody listened, and is adopted, no event tells.
-_REREAD_S = 10.0
-# All of them at once would keep a node that has just started from everything else.
-_FIRST_A_SECOND = 100
+_ROUND_INTERVAL_S = 1.0
+# Adopted instances, which started before the monitor did, produce no event.
+_RELOAD_INTERVAL_S = 10.0
+# Probing all instances at once would starve a node that has just started.
+_INITIAL_PROBES_PER_S = 100
 
-Publish = Callable[[ProviderEvent], Awaitable[None]]
+PublishEvent = Callable[[ProviderEvent], Awaitable[None]]
 
 
 @dataclass(eq=False)
-class _Life:
-    """Of an instance, from one start to its end. `failures` is None until it has answered or had its time to."""
+class _ProbeTarget:
+    """Probe state of an instance from one start to its exit.
+
+    `failures` is None until the first success or the end of the start period.
+    """
 
     instance: Instance
     check: HealthCheck | None = None
@@ -33,11 +36,11 @@ class _Life:
     due: float = 0.0
 
 
-class HangDetector:
-    """Probes each running instance at its own interval; `retries` failures in a row make it unhealthy.
+class LivenessProber:
+    """Probes each running instance at its own interval; `retries` consecutive failures make it unhealthy.
 
-    An instance that has never answered may be starting, and has the time for it that its check grants. What the
-    gateway checks anyway is not probed once more.
+    Failures of an instance that has never responded are ignored during its start period. Instances that the gateway
+    already checks are not probed again.
     """
 
     def __init__(self, provider: Provider, store: Store, gateway: Gateway, clock: Clock) -> None:
@@ -45,95 +48,97 @@ class HangDetector:
         self._store = store
         self._gateway = gateway
         self._clock = clock
-        self._lives: dict[str, _Life] = {}
-        self._silent: set[_Life] = set()
-        self._news: list[Instance] = []
-        self._reread_at = 0.0
+        self._targets: dict[str, _ProbeTarget] = {}
+        self._failing: set[_ProbeTarget] = set()
+        self._updates: list[Instance] = []
+        self._reload_at = 0.0
 
-    def hear(self, instance: Instance) -> None:
-        """What has become of it, and is recorded by now."""
-        self._news.append(instance)
+    def update_instance(self, instance: Instance) -> None:
+        """Queue an instance's new state for the next probe round."""
+        self._updates.append(instance)
 
-    async def run(self, publish: Publish) -> None:
-        self._reread_at = 0.0
+    async def run(self, publish: PublishEvent) -> None:
+        """Probe instances and publish `unhealthy` events until cancelled."""
+        self._reload_at = 0.0
         while True:
-            await self._learn()
-            seen = await self._seen()
+            await self._sync_targets()
+            gateway_results = await self._get_gateway_results()
             now = time.monotonic()
-            due = [life for name, life in self._lives.items() if name not in seen and life.due <= now]
-            silent = {life for name, life in self._lives.items() if not seen.get(name, True)}
+            due = [
+                target for name, target in self._targets.items() if name not in gateway_results and target.due <= now
+            ]
+            failing = {target for name, target in self._targets.items() if not gateway_results.get(name, True)}
             await asyncio.gather(
-                *(self._look(life, publish) for life in due),
-                *(self._publish(life.instance, publish) for life in silent - self._silent),
+                *(self._probe_target(target, publish) for target in due),
+                *(self._publish(target.instance, publish) for target in failing - self._failing),
             )
-            self._silent = silent
-            await asyncio.sleep(_ROUND_S)
+            self._failing = failing
+            await asyncio.sleep(_ROUND_INTERVAL_S)
 
-    async def _learn(self) -> None:
-        """What is there, from what was told since the last round. All of it is read rarely: that costs the more the
-        more there is."""
-        if self._reread_at <= time.monotonic():
-            self._news.clear()  # it was written down before; what comes while this is read is newer
+    async def _sync_targets(self) -> None:
+        """Apply the queued updates. A full reload is rare, because its cost grows with the number of instances."""
+        if self._reload_at <= time.monotonic():
+            self._updates.clear()  # already stored; updates that arrive during the read are newer
             rows = await self._store.instances.list(provider_id=self._provider.info.id)
-            for name in self._lives.keys() - {row.name for row in rows}:
-                del self._lives[name]
+            for name in self._targets.keys() - {row.name for row in rows}:
+                del self._targets[name]
             now = time.monotonic()
             for number, row in enumerate(rows):
-                self._take(row, due=now + number / _FIRST_A_SECOND)
-            self._reread_at = now + _REREAD_S
-        for instance in self._news:
-            self._take(instance)
-        self._news.clear()
+                self._track(row, due=now + number / _INITIAL_PROBES_PER_S)
+            self._reload_at = now + _RELOAD_INTERVAL_S
+        for instance in self._updates:
+            self._track(instance)
+        self._updates.clear()
 
-    def _take(self, instance: Instance, due: float = 0.0) -> None:
-        known = self._lives.get(instance.name)
+    def _track(self, instance: Instance, due: float = 0.0) -> None:
+        known = self._targets.get(instance.name)
         if instance.state != "running":
-            self._lives.pop(instance.name, None)
+            self._targets.pop(instance.name, None)
         elif known and known.instance.started_at == instance.started_at:
             known.instance = instance
         else:
-            self._lives[instance.name] = _Life(instance, due=due)
+            self._targets[instance.name] = _ProbeTarget(instance, due=due)
 
-    async def _seen(self) -> dict[str, bool]:
-        """What the gateway knows; nothing while it does not say."""
+    async def _get_gateway_results(self) -> dict[str, bool]:
+        """Return the gateway's health check results, or none if it is unavailable."""
         try:
-            return await self._gateway.checks()
+            return await self._gateway.health_check_results()
         except GatewayUnavailable:
             return {}
 
-    async def _look(self, life: _Life, publish: Publish) -> None:
-        check = await self._check(life)
+    async def _probe_target(self, target: _ProbeTarget, publish: PublishEvent) -> None:
+        check = await self._load_check(target)
         if check is None:
             return
-        life.due = time.monotonic() + check.interval_s
-        if await self._ready(life.instance, check):
-            life.failures = 0
-        elif life.failures is not None or self._has_had_its_time(life.instance, check):
-            life.failures = (life.failures or 0) + 1
-            if life.failures == check.retries:
-                await self._publish(life.instance, publish)
+        target.due = time.monotonic() + check.interval_s
+        if await self._is_live(target.instance, check):
+            target.failures = 0
+        elif target.failures is not None or self._is_past_start_period(target.instance, check):
+            target.failures = (target.failures or 0) + 1
+            if target.failures == check.retries:
+                await self._publish(target.instance, publish)
 
-    async def _check(self, life: _Life) -> HealthCheck | None:
-        """Read once in its life: an instance of this name has no other."""
-        if life.check is None:
-            spec = await self._store.instances.spec(life.instance.name)
+    async def _load_check(self, target: _ProbeTarget) -> HealthCheck | None:
+        """Load the health check once; it never changes for a given instance name."""
+        if target.check is None:
+            spec = await self._store.instances.get_spec(target.instance.name)
             if spec is None:
-                self._lives.pop(life.instance.name, None)
+                self._targets.pop(target.instance.name, None)
             elif spec.health is None or spec.health.type == "none":
-                life.due = inf
+                target.due = inf
             else:
-                life.check = spec.health
-        return life.check
+                target.check = spec.health
+        return target.check
 
-    async def _publish(self, instance: Instance, publish: Publish) -> None:
+    async def _publish(self, instance: Instance, publish: PublishEvent) -> None:
         await publish(ProviderEvent(provider_id=self._provider.info.id, kind="unhealthy", instance=instance))
 
-    def _has_had_its_time(self, instance: Instance, check: HealthCheck) -> bool:
+    def _is_past_start_period(self, instance: Instance, check: HealthCheck) -> bool:
         started_at = instance.started_at
         return started_at is not None and (self._clock() - started_at).total_seconds() > check.start_period_s
 
-    async def _ready(self, instance: Instance, check: HealthCheck) -> bool:
-        """An instance that has gone meanwhile is not hanging: its end is an event of its own."""
+    async def _is_live(self, instance: Instance, check: HealthCheck) -> bool:
+        """Probe an instance. A removed instance passes, because its removal produces its own event."""
         try:
             return (await self._provider.probe(instance.name, check)).ready
         except NotFound:

@@ -8,35 +8,36 @@ import structlog
 
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import ProviderEventBatch
-from iarnet.models.provider import EventKind
+from iarnet.models.provider import ProviderEventKind
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.providers.base import Provider
 
 log = structlog.get_logger()
 
 
-class NodeMonitors:
-    """Implements `activities.watches.Monitors`."""
+class ProviderMonitorRegistry:
+    """Runs one monitor for each provider that is attached to this node."""
 
-    def __init__(self, make: Callable[[Provider], ProviderMonitor]) -> None:
-        self._make = make
+    def __init__(self, create_monitor: Callable[[Provider], ProviderMonitor]) -> None:
+        self._create_monitor = create_monitor
         self._monitors: dict[str, ProviderMonitor] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._added = asyncio.Condition()
 
     async def add(self, provider: Provider) -> None:
-        """It can be placed on at once, and is watched from then on."""
-        monitor = self._make(provider)
+        """Store the provider's initial state for placement, and start monitoring it."""
+        monitor = self._create_monitor(provider)
         async with self._added:
             self._monitors[provider.info.id] = monitor
             self._added.notify_all()
         try:
-            await monitor.begin()
+            await monitor.initialize()
         except IarnetError as error:
-            log.warning("provider can't be measured yet", provider=provider.info.id, problem=error.message)
+            log.warning("initial provider measurement failed", provider=provider.info.id, problem=error.message)
         self._tasks[provider.info.id] = asyncio.create_task(monitor.run())
 
     async def remove(self, provider_id: str) -> None:
+        """Stop monitoring a provider. Unknown IDs are ignored."""
         if monitor := self._monitors.pop(provider_id, None):
             await monitor.aclose()
         if task := self._tasks.pop(provider_id, None):
@@ -44,17 +45,19 @@ class NodeMonitors:
             await asyncio.wait([task])
 
     async def aclose(self) -> None:
+        """Stop all monitors."""
         for provider_id in list(self._tasks):
             await self.remove(provider_id)
 
-    def handling(
-        self, provider_id: str, instance: str, expected: Collection[EventKind]
+    def expect_events(
+        self, provider_id: str, instance: str, expected: Collection[ProviderEventKind]
     ) -> AbstractAsyncContextManager[None]:
+        """Buffer an instance's events during an operation. Without a monitor for the provider, do nothing."""
         monitor = self._monitors.get(provider_id)
-        return monitor.handling(instance, expected) if monitor else nullcontext()
+        return monitor.expect_events(instance, expected) if monitor else nullcontext()
 
     async def follow(self, provider_id: str, cursor: int) -> AsyncIterator[ProviderEventBatch]:
-        """Also of a provider that is attached later, or taken away and attached again."""
+        """Yield a provider's event batches after `cursor`, waiting while the provider is not attached."""
         while True:
             async with self._added:
                 await self._added.wait_for(lambda: provider_id in self._monitors)

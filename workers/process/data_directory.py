@@ -1,4 +1,4 @@
-"""The node's own folder: one process at a time, for its owner only."""
+"""The node's data directory: private to its user, and locked by one process at a time."""
 
 import fcntl
 import os
@@ -9,12 +9,12 @@ from pathlib import Path
 
 from iarnet.errors import AlreadyExists, InvalidConfig
 
-FORMAT = "1"
+DATA_FORMAT = "1"
 """Version of the files in a data directory, Temporal's histories included. It is kept in the file `format`."""
 
 
 @contextmanager
-def held(directory: Path) -> Iterator[None]:
+def lock_data_directory(directory: Path) -> Iterator[None]:
     """Lock the data directory for this process, creating it if necessary.
 
     Raises:
@@ -30,9 +30,9 @@ def held(directory: Path) -> Iterator[None]:
         except BlockingIOError:
             pid = path.read_text().strip() or "unknown"
             raise AlreadyExists(
-                f"A node runs on {directory} already (process {pid}).",
+                f"A node is already running on {directory} (process {pid}).",
                 where=str(directory),
-                hint="Use it, stop it, or give this one another data_dir.",
+                hint="Use that node, stop it, or choose another data_dir.",
             ) from None
         file.truncate(0)
         file.write(str(os.getpid()))
@@ -40,8 +40,8 @@ def held(directory: Path) -> Iterator[None]:
         yield
 
 
-def token(path: Path) -> str:
-    """The API's token, made at the first start with mode 0600."""
+def read_or_create_token(path: Path) -> str:
+    """Return the API token, generating it with mode 0600 on first use."""
     if not path.exists():
         handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(handle, "w") as file:
@@ -50,17 +50,18 @@ def token(path: Path) -> str:
 
 
 def _require_format(directory: Path) -> None:
-    """Mark a new directory with `FORMAT`, and reject one that a node used with another format."""
+    """Mark a new directory with `DATA_FORMAT`, and reject one that a node used with another format."""
     marker = directory / "format"
     if not (directory / "node.lock").exists() and not marker.exists():
         # The rename keeps a crash from leaving an empty marker.
         draft = directory / f"format.{os.getpid()}"
-        draft.write_text(f"{FORMAT}\n")
+        draft.write_text(f"{DATA_FORMAT}\n")
         draft.replace(marker)
     found = marker.read_text(errors="replace").strip() if marker.exists() else "0"
-    if found != FORMAT:
+    if found != DATA_FORMAT:
         raise InvalidConfig(
-            f"The data directory was written by an incompatible version of IARNet (format {found}, not {FORMAT}).",
+            "The data directory was written by an incompatible version of IARNet "
+            f"(format {found}, not {DATA_FORMAT}).",
             where=str(directory),
             hint="Nothing was changed. Choose a new directory with --data-dir, or run the version that wrote it.",
         )

@@ -1,27 +1,28 @@
-"""Serving the API inside the node's process."""
+"""Runs the HTTP API in the node's process."""
 
 import asyncio
 import contextlib
 import socket
+import sys
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any, cast
 
 import uvicorn
 
-from api.context import Services
-from iarnet.config.sections import Address
+from api.context import ApiContext
+from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import PortTaken
 
 if TYPE_CHECKING:
     from fastapi import FastAPI
 
-_EVERYWHERE = ("0.0.0.0", "::", "127.0.0.1", "::1")
+_LOCALHOST_ADDRESSES = ("0.0.0.0", "::", "127.0.0.1", "::1")
 
 
 class _Server(uvicorn.Server):
-    """Signals are the node's: uvicorn's own handlers would end the process before the workers have drained."""
+    """Uvicorn without its signal handlers, which would exit the process before the workers have drained."""
 
     @contextlib.contextmanager
     def capture_signals(self) -> Iterator[None]:
@@ -29,24 +30,28 @@ class _Server(uvicorn.Server):
 
 
 @asynccontextmanager
-async def serving(settings: Settings, services: Services) -> AsyncIterator[str]:
-    """Serves until the block ends; yields the base URL. Raises `PortTaken`."""
-    listener = _listen(settings.api_address)
-    app = await asyncio.to_thread(_app, services)
+async def run_http_server(settings: Settings, services: ApiContext) -> AsyncIterator[str]:
+    """Serve the API for the duration of the block, and yield its base URL.
+
+    Raises:
+        PortTaken: The listen address cannot be bound.
+    """
+    listener = _bind_socket(settings.api_address)
+    app = await asyncio.to_thread(_create_app, services)
     tls = settings.tls
     config = uvicorn.Config(
         app,
         log_config=None,
         access_log=False,
         lifespan="off",
-        ws=cast("type[asyncio.Protocol]", _web_socket),
+        ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
         ssl_certfile=str(tls.cert_file) if tls.enabled else None,
         ssl_keyfile=str(tls.key_file) if tls.enabled else None,
     )
     server = _Server(config)
     task = asyncio.create_task(server.serve(sockets=[listener]))
-    host = "localhost" if settings.api_address.host in _EVERYWHERE else settings.api_address.host
+    host = "localhost" if settings.api_address.host in _LOCALHOST_ADDRESSES else settings.api_address.host
     try:
         yield f"{'https' if tls.enabled else 'http'}://{host}:{listener.getsockname()[1]}"
     finally:
@@ -54,24 +59,32 @@ async def serving(settings: Settings, services: Services) -> AsyncIterator[str]:
         await task
 
 
-def _app(services: Services) -> "FastAPI":
-    # Imported here, beside the workers: a node that was killed goes on with its work before it can be asked about it.
+def format_docs_url(base_url: str, token: str) -> str:
+    """Return the URL of the API documentation, including the token only if stdout is a terminal.
+
+    Redirected output goes to a file or journal that others may read. Without the token, the browser asks for it.
+    """
+    return f"{base_url}/docs?token={token}" if sys.stdout.isatty() else f"{base_url}/docs"
+
+
+def _create_app(services: ApiContext) -> "FastAPI":
+    # Imported lazily, in a thread, so that a restarted node resumes its work before the API is up.
     from api.app import create_app
 
     return create_app(services)
 
 
-def _web_socket(**given: Any) -> asyncio.Protocol:
-    # Imported with the first one: few nodes ever have any.
+def _create_websocket_protocol(**kwargs: Any) -> asyncio.Protocol:
+    # Imported on the first WebSocket connection; most nodes never have one.
     from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
 
-    return WebSocketsSansIOProtocol(**given)
+    return WebSocketsSansIOProtocol(**kwargs)
 
 
-def _listen(address: Address) -> socket.socket:
+def _bind_socket(address: SocketAddress) -> socket.socket:
     family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
-    # asyncio turns Nagle's algorithm off only where the protocol is named. With it, the body of an answer waits until
-    # its headers are acknowledged, which takes 40 ms on a connection that has been used before.
+    # asyncio disables Nagle's algorithm only if the protocol is explicit. With Nagle, a response body waits until the
+    # headers are acknowledged, which takes 40 ms on a reused connection.
     listener = socket.socket(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
@@ -79,8 +92,8 @@ def _listen(address: Address) -> socket.socket:
     except OSError as error:
         listener.close()
         raise PortTaken(
-            f"The API can't listen on {address}: {error.strerror}.",
+            f"The API cannot listen on {address}: {error.strerror}.",
             where="listen_addr",
-            hint="Stop what listens there, or choose another: IARNET_LISTEN_ADDR=:8084, or --listen-addr :8084.",
+            hint="Free the port, or choose another one with --listen-addr :8084 or IARNET_LISTEN_ADDR=:8084.",
         ) from error
     return listener

@@ -1,6 +1,6 @@
-"""`make up` and `make down`: a node in the background, with an application on it.
+"""`make up` and `make down`: run a node in the background and deploy an application to it.
 
-The node's data is under `.iarnet/` of the checkout, so that what `make up` started can be told from everything else.
+The node's data is kept in `.iarnet/` in the checkout, separate from any other node.
 """
 
 import os
@@ -15,200 +15,213 @@ from typing import Any
 import httpx
 import psutil
 
-from workers.process import documentation
+from workers.process.http_server import format_docs_url
 
-CHECKOUT = Path(__file__).resolve().parents[2]
-HOME = CHECKOUT / ".iarnet"
-DATA = HOME / "data"
-LOG = HOME / "node.log"
-SHOP = HOME / "repositories" / "shop"
-PROGRAM = Path(sys.executable).parent / "iarnet"
-CLIENT = ".venv/bin/iarnet --data-dir .iarnet/data"
-_START_S = 90.0
-_STOP_S = 30.0
+CHECKOUT_DIR = Path(__file__).resolve().parents[2]
+STATE_DIR = CHECKOUT_DIR / ".iarnet"
+DATA_DIR = STATE_DIR / "data"
+LOG_FILE = STATE_DIR / "node.log"
+SHOP_REPOSITORY = STATE_DIR / "repositories" / "shop"
+IARNET_EXECUTABLE = Path(sys.executable).parent / "iarnet"
+CLI_COMMAND = ".venv/bin/iarnet --data-dir .iarnet/data"
+_START_TIMEOUT_S = 90.0
+_STOP_TIMEOUT_S = 30.0
 _CHANGING = ("deploying", "stopping", "deleting")
 
 
 def main(argv: list[str]) -> int:
-    """The exit status."""
+    """Run the `start_quickstart` or `stop_quickstart` command and return the exit status."""
     match argv:
         case ["up", *repository]:
-            return up(repository[0] if repository else "")
+            return start_quickstart(repository[0] if repository else "")
         case ["down"]:
-            return down()
+            return stop_quickstart()
     print("usage: python -m workers.process.quickstart up [GIT_URL] | down", file=sys.stderr)
     return 2
 
 
-def up(repository: str) -> int:
-    """Start the node unless it runs, deploy, and print where everything is. Exit status of the deployment."""
-    began = time.monotonic()
-    if not _answers_in_time():
+def start_quickstart(repository: str) -> int:
+    """Start the node if necessary, deploy, and print the URLs. Return the deployment's exit status."""
+    started_at = time.monotonic()
+    if not _ensure_node_running():
         return 1
-    print(f"The node answers after {time.monotonic() - began:.1f} s.", flush=True)
-    _let_end()
+    print(f"The node is ready after {time.monotonic() - started_at:.1f} s.", flush=True)
+    _wait_for_changes()
     if repository:
-        status = _iarnet("deploy", repository)
+        status = _run_cli("deploy", repository)
     else:
-        status = _iarnet("deploy", _shop_repository().as_uri(), "--name", "shop")
-    _print_addresses(time.monotonic() - began)
+        status = _run_cli("deploy", _update_shop_repository().as_uri(), "--name", "shop")
+    _print_addresses(time.monotonic() - started_at)
     return status
 
 
-def down() -> int:
-    """Stop what `make up` deployed and end its node; data in volumes stays. Exit status: 1 when something goes on."""
-    if not DATA.exists():
-        print("Nothing of `make up` runs.")
+def stop_quickstart() -> int:
+    """Stop all applications and the node, keeping their volumes. Return 1 if anything may still be running."""
+    if not DATA_DIR.exists():
+        print("Nothing to stop: `make up` has not been run.")
         return 0
-    if _node() is None:
-        print("The node has ended, and what it deployed may run: it starts again to stop that.", flush=True)
-    if not _answers_in_time():
+    if _find_node_process() is None:
+        print("The node is not running, but its applications may be. Starting it to stop them.", flush=True)
+    if not _ensure_node_running():
         return 1
-    left = _stop_all()
-    if not _end_node():
-        print(f"The node still ends; see {LOG}.")
+    still_running = _stop_all()
+    if not _terminate_node():
+        print(f"The node is still shutting down; see {LOG_FILE}.")
         return 1
-    if left:
-        print(f"The node has ended, but {', '.join(left)} may run. `make down` tries again.")
+    if still_running:
+        print(f"The node has stopped, but {', '.join(still_running)} may still be running. Run `make down` again.")
         return 1
-    print("Stopped. `make up` starts it again, with its data.")
+    print("Stopped. Run `make up` to start again with the same data.")
     return 0
 
 
 def _stop_all() -> list[str]:
-    """The applications that could not be stopped. A change that is under way is cancelled first."""
-    for app in _get("apps")["apps"]:
+    """Cancel running deployments, stop all applications, and return those that failed to stop."""
+    for app in _api_get("apps")["apps"]:
         if app["status"] == "deploying":
-            _iarnet("cancel", app["name"])
-    _let_end()
-    running = [app["name"] for app in _get("apps")["apps"] if app["status"] not in ("stopped", "idle")]
-    return [name for name in running if _iarnet("stop", name)]
+            _run_cli("cancel", app["name"])
+    _wait_for_changes()
+    running = [app["name"] for app in _api_get("apps")["apps"] if app["status"] not in ("stopped", "idle")]
+    return [name for name in running if _run_cli("stop", name)]
 
 
-def _end_node() -> bool:
-    """Whether it has ended in time."""
-    node = _node()
+def _terminate_node() -> bool:
+    """Terminate the node and return whether it exited in time."""
+    node = _find_node_process()
     if node is None:
         return True
     node.send_signal(signal.SIGTERM)
-    return not psutil.wait_procs([node], _STOP_S)[1]
+    return not psutil.wait_procs([node], _STOP_TIMEOUT_S)[1]
 
 
-def _answers_in_time() -> bool:
-    """The node, which is started unless it runs. One that was killed may be starting again by itself."""
-    process = _start() if _node() is None else None
-    deadline = time.monotonic() + _START_S
+def _ensure_node_running() -> bool:
+    """Start the node if necessary and wait for its API. A killed node may already be restarting on its own."""
+    process = _start_node() if _find_node_process() is None else None
+    deadline = time.monotonic() + _START_TIMEOUT_S
     while time.monotonic() < deadline and (process is None or process.poll() is None):
-        if _answers():
+        if _is_api_up():
             return True
         time.sleep(0.1)
-    print(f"The node did not come up. The end of {LOG}:", file=sys.stderr)
-    print("\n".join(LOG.read_text(errors="replace").splitlines()[-15:]), file=sys.stderr)
+    print(f"The node failed to start. Last lines of {LOG_FILE}:", file=sys.stderr)
+    print("\n".join(LOG_FILE.read_text(errors="replace").splitlines()[-15:]), file=sys.stderr)
     return False
 
 
-def _start() -> subprocess.Popen[bytes]:
-    """In a session of its own: it outlives the terminal. Its log is for nobody else, and rotates."""
-    HOME.mkdir(exist_ok=True)
-    HOME.chmod(0o700)
-    LOG.touch()
-    LOG.chmod(0o600)
-    (DATA / "address").unlink(missing_ok=True)
-    with LOG.open("ab") as log:
+def _start_node() -> subprocess.Popen[bytes]:
+    """Start the node in its own session, so that it outlives the terminal. Its log is private and rotated."""
+    STATE_DIR.mkdir(exist_ok=True)
+    STATE_DIR.chmod(0o700)
+    LOG_FILE.touch()
+    LOG_FILE.chmod(0o600)
+    (DATA_DIR / "address").unlink(missing_ok=True)
+    with LOG_FILE.open("ab") as log:
         return subprocess.Popen(
-            [PROGRAM, "up"],
-            env=_environment() | {"IARNET_LOGGING__OUTPUT": str(LOG)},
+            [IARNET_EXECUTABLE, "up"],
+            env=_environment() | {"IARNET_LOGGING__OUTPUT": str(LOG_FILE)},
             stdin=subprocess.DEVNULL,
-            # The address with the token, which `up` prints itself.
+            # The node prints only its URL here, and this script prints that itself.
             stdout=subprocess.DEVNULL,
             stderr=log,
             start_new_session=True,
         )
 
 
-def _answers() -> bool:
+def _is_api_up() -> bool:
     try:
-        return httpx.get(f"{_read('address')}/api/health", timeout=2).is_success
+        return httpx.get(f"{_read_data_file('address')}/api/health", timeout=2).is_success
     except (httpx.HTTPError, httpx.InvalidURL, FileNotFoundError):
         return False
 
 
-def _node() -> psutil.Process | None:
-    """The process that holds the data directory, if it is one of ours."""
+def _find_node_process() -> psutil.Process | None:
+    """Return the node process that holds the data directory lock, or None."""
     try:
-        process = psutil.Process(int(_read("node.lock")))
-        ours = str(PROGRAM) in process.cmdline() or process.cmdline()[-1:] == ["up"]
+        process = psutil.Process(int(_read_data_file("node.lock")))
+        is_node = str(IARNET_EXECUTABLE) in process.cmdline() or process.cmdline()[-1:] == ["up"]
     except (FileNotFoundError, ValueError, psutil.NoSuchProcess):
         return None
-    return process if ours and process.status() != psutil.STATUS_ZOMBIE else None
+    return process if is_node and process.status() != psutil.STATUS_ZOMBIE else None
 
 
-def _let_end() -> None:
-    """What an earlier call began goes on without it, and would keep the next change from beginning."""
-    told = ""
-    while going := ", ".join(app["name"] for app in _get("apps")["apps"] if app["status"] in _CHANGING):
-        if going != told:
-            print(f"{going}: a change from before goes on; the next one begins when it has ended.", flush=True)
-        told = going
+def _wait_for_changes() -> None:
+    """Wait for changes left over from an earlier command, because they would block the next one."""
+    reported = ""
+    while changing := ", ".join(app["name"] for app in _api_get("apps")["apps"] if app["status"] in _CHANGING):
+        if changing != reported:
+            print(f"{changing}: waiting for an earlier change to finish.", flush=True)
+        reported = changing
         time.sleep(0.5)
 
 
-def _shop_repository() -> Path:
-    """`examples/shop` as a Git repository, with a commit for what has changed since the last time."""
-    shutil.rmtree(SHOP, ignore_errors=True) if not (SHOP / ".git").exists() else _clear(SHOP)
-    shutil.copytree(CHECKOUT / "examples" / "shop", SHOP, dirs_exist_ok=True)
-    if not (SHOP / ".git").exists():
+def _update_shop_repository() -> Path:
+    """Copy `examples/shop` into a Git repository and commit any changes."""
+    shutil.rmtree(SHOP_REPOSITORY, ignore_errors=True) if not (
+        SHOP_REPOSITORY / ".git"
+    ).exists() else _clear_worktree(SHOP_REPOSITORY)
+    shutil.copytree(CHECKOUT_DIR / "examples" / "shop", SHOP_REPOSITORY, dirs_exist_ok=True)
+    if not (SHOP_REPOSITORY / ".git").exists():
         _git("init", "-q", "-b", "main")
     _git("add", "-A")
     if _git("status", "--porcelain"):
-        _git("-c", "user.name=make up", "-c", "user.email=make@localhost", "commit", "-q", "-m", "The shop as it is")
-    return SHOP
+        _git(
+            "-c",
+            "user.name=make up",
+            "-c",
+            "user.email=make@localhost",
+            "commit",
+            "-q",
+            "-m",
+            "Update the shop example",
+        )
+    return SHOP_REPOSITORY
 
 
-def _clear(folder: Path) -> None:
-    for entry in folder.iterdir():
+def _clear_worktree(directory: Path) -> None:
+    for entry in directory.iterdir():
         if entry.name != ".git":
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
 
 
-def _git(*words: str) -> str:
-    return subprocess.run(["git", *words], cwd=SHOP, check=True, capture_output=True, text=True).stdout
+def _git(*args: str) -> str:
+    return subprocess.run(["git", *args], cwd=SHOP_REPOSITORY, check=True, capture_output=True, text=True).stdout
 
 
 def _print_addresses(seconds: float) -> None:
-    node = _get("node")
+    node = _api_get("node")
     runs = f"{node['temporal_ui']}/namespaces/{node['namespace']}/workflows" if node["temporal_ui"] else ""
-    for app in _get("apps")["apps"]:
+    for app in _api_get("apps")["apps"]:
         for component, address in app["addresses"].items():
             print(f"  {app['name']}/{component}:".ljust(24) + address)
         if runs and (run := app["deployment"]):
             print(f"  {app['name']}, last run:".ljust(24) + f"{runs}/{run['workflow_id']}/{run['run_id']}/timeline")
-    print(f"  {'API and docs:'.ljust(22)}{documentation.address(_read('address'), _read('token'))}")
+    print(f"  {'API and docs:'.ljust(22)}{format_docs_url(_read_data_file('address'), _read_data_file('token'))}")
     print(f"  {'Temporal web UI:'.ljust(22)}{runs}")
-    print(f"  {'Command line:'.ljust(22)}{CLIENT} --help")
-    print(f"This took {seconds:.0f} s from the start of the node. `make down` ends it.", flush=True)
+    print(f"  {'Command line:'.ljust(22)}{CLI_COMMAND} --help")
+    print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)
 
 
-def _get(path: str) -> Any:
-    answer = httpx.get(
-        f"{_read('address')}/api/v1/{path}", headers={"Authorization": f"Bearer {_read('token')}"}, timeout=30
+def _api_get(path: str) -> Any:
+    response = httpx.get(
+        f"{_read_data_file('address')}/api/v1/{path}",
+        headers={"Authorization": f"Bearer {_read_data_file('token')}"},
+        timeout=30,
     )
-    answer.raise_for_status()
-    return answer.json()
+    response.raise_for_status()
+    return response.json()
 
 
-def _iarnet(*words: str) -> int:
-    return subprocess.run([PROGRAM, *words], env=_environment(), check=False).returncode
+def _run_cli(*args: str) -> int:
+    return subprocess.run([IARNET_EXECUTABLE, *args], env=_environment(), check=False).returncode
 
 
 def _environment() -> dict[str, str]:
-    """The shop is a repository on this disk, which only this node is allowed to read."""
-    ours = {"IARNET_DATA_DIR": str(DATA), "IARNET_GIT__ALLOW_FILE": "true"}
-    return {**os.environ, **ours}
+    """Return the node's environment. It allows `file://` URLs, because the example is a local repository."""
+    overrides = {"IARNET_DATA_DIR": str(DATA_DIR), "IARNET_GIT__ALLOW_FILE": "true"}
+    return {**os.environ, **overrides}
 
 
-def _read(name: str) -> str:
-    return (DATA / name).read_text().strip()
+def _read_data_file(name: str) -> str:
+    return (DATA_DIR / name).read_text().strip()
 
 
 if __name__ == "__main__":

@@ -1,22 +1,25 @@
-"""What one process does: all that a node does, or one side of it beside others that share Temporal and the store."""
+"""Process roles: a whole node, or only its API or worker, sharing Temporal and the store with other processes."""
 
 from typing import Literal
 
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
 
-Role = Literal["node", "api", "worker"]
+ProcessRole = Literal["node", "api", "worker"]
 
 
-def settled(settings: Settings, role: Role) -> Settings:
-    """An API leads no traffic itself, and looks for no engine unless it is told of one.
+def apply_role(settings: Settings, role: ProcessRole) -> Settings:
+    """Return the settings adjusted for a role.
 
-    Raises `InvalidConfig` for a side that would be alone.
+    An API process runs no gateway, and uses no Docker engine unless `docker.host` is set.
+
+    Raises:
+        InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared.
     """
     if role == "node":
         return settings
-    _require(bool(settings.temporal.address), role, "temporal.address", "the Temporal that they share, host:7233")
-    _require(settings.shares_store, role, "database_url", "the database that they share, postgresql://…")
+    _require(bool(settings.temporal.address), role, "temporal.address", "the shared Temporal server (host:7233)")
+    _require(settings.shares_store, role, "database_url", "the shared database (postgresql://…)")
     if role == "worker":
         return settings
     return settings.model_copy(
@@ -27,10 +30,10 @@ def settled(settings: Settings, role: Role) -> Settings:
     )
 
 
-def _require(given: bool, role: Role, key: str, hint: str) -> None:
-    if not given:
+def _require(condition: bool, role: ProcessRole, key: str, hint: str) -> None:
+    if not condition:
         raise InvalidConfig(
-            f"`iarnet {role}` is one of several processes, and `{key}` names nothing that it shares with them.",
+            f"`iarnet {role}` requires `{key}` to name a server that it shares with the other processes.",
             where=key,
-            hint=f"Set {key}: {hint}. A whole node is `iarnet up`.",
+            hint=f"Set {key} to {hint}, or run a complete node with `iarnet up`.",
         )

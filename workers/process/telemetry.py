@@ -1,6 +1,6 @@
-"""Traces of changes, sent by OTLP over HTTP. Loaded only when somebody wants them.
+"""Trace export over OTLP/HTTP. This module is imported only if tracing is configured.
 
-Spans of Temporal's own come from its interceptor; their context travels in the headers of workflows and activities.
+Temporal's interceptor creates the workflow and activity spans, and propagates their context in headers.
 """
 
 import asyncio
@@ -25,41 +25,41 @@ from temporalio.contrib.opentelemetry import TracingInterceptor
 from iarnet.errors import IarnetError
 from iarnet.observability import tracing
 
-_EVERY_MS = 1000
-_END_S = 2.0
+_EXPORT_INTERVAL_MS = 1000
+_FLUSH_TIMEOUT_S = 2.0
 _METHOD = "http.request.method"
-_STARTS = "StartWorkflow:"
+_START_WORKFLOW_PREFIX = "StartWorkflow:"
 
 
 @asynccontextmanager
-async def tracing_to(endpoint: str, node: str) -> AsyncIterator[Sequence[Interceptor]]:
-    """Until the block ends, spans of this process go there; yields what Temporal's client needs.
+async def export_traces(endpoint: str, node: str) -> AsyncIterator[Sequence[Interceptor]]:
+    """Export this process's spans for the duration of the block, and yield the Temporal client interceptors.
 
-    What the standard variables `OTEL_EXPORTER_OTLP_*` say of headers, certificates and timeouts holds.
+    The standard `OTEL_EXPORTER_OTLP_*` variables for headers, certificates and timeouts apply.
     """
     provider = TracerProvider(
-        sampler=ParentBased(_Beginnings()),
+        sampler=ParentBased(_ChangeSampler()),
         resource=Resource.create({"service.name": "iarnet", "service.version": version("iarnet"), "host.name": node}),
-        # What is recorded of an exception would be its stack, which is for the log.
+        # Span events would contain stack traces, which belong in the log.
         span_limits=SpanLimits(max_events=0),
         shutdown_on_exit=False,
     )
     exporter = OTLPSpanExporter(endpoint=f"{endpoint.rstrip('/')}/v1/traces")
-    provider.add_span_processor(BatchSpanProcessor(exporter, schedule_delay_millis=_EVERY_MS))
+    provider.add_span_processor(BatchSpanProcessor(exporter, schedule_delay_millis=_EXPORT_INTERVAL_MS))
     tracer = provider.get_tracer("iarnet")
-    tracing.use(_Tracer(tracer))
+    tracing.set_tracer(_Tracer(tracer))
     try:
         yield [_Interceptor(tracer)]
     finally:
-        tracing.use(None)
-        await asyncio.to_thread(_end, provider, exporter)
+        tracing.set_tracer(None)
+        await asyncio.to_thread(_flush, provider, exporter)
 
 
-def _end(provider: TracerProvider, exporter: SpanExporter) -> None:
-    """What is left is sent, unless nobody takes it: a node that is told to stop must not wait for a collector."""
+def _flush(provider: TracerProvider, exporter: SpanExporter) -> None:
+    """Flush the remaining spans with a timeout, so that an unreachable collector cannot delay shutdown."""
     sending = Thread(target=provider.shutdown, daemon=True)
     sending.start()
-    sending.join(_END_S)
+    sending.join(_FLUSH_TIMEOUT_S)
     if sending.is_alive():
         exporter.shutdown()
 
@@ -71,25 +71,25 @@ class _Tracer:
         self._tracer = tracer
 
     @contextmanager
-    def request(self, method: str, path: str, headers: Mapping[str, str]) -> Iterator[None]:
-        given = TraceContextTextMapPropagator().extract(headers)
-        with self._span(f"{method} {path}", {_METHOD: method, "url.path": path}, SpanKind.SERVER, given):
+    def start_request_span(self, method: str, path: str, headers: Mapping[str, str]) -> Iterator[None]:
+        parent = TraceContextTextMapPropagator().extract(headers)
+        with self._span(f"{method} {path}", {_METHOD: method, "url.path": path}, SpanKind.SERVER, parent):
             yield
 
     @contextmanager
-    def span(self, name: str, attributes: Mapping[str, str]) -> Iterator[None]:
+    def start_span(self, name: str, attributes: Mapping[str, str]) -> Iterator[None]:
         with self._span(name, attributes, SpanKind.INTERNAL):
             yield
 
-    def trace_id(self) -> str:
-        here = trace.get_current_span().get_span_context()
-        return trace.format_trace_id(here.trace_id) if here.trace_flags.sampled else ""
+    def get_trace_id(self) -> str:
+        current = trace.get_current_span().get_span_context()
+        return trace.format_trace_id(current.trace_id) if current.trace_flags.sampled else ""
 
     @contextmanager
     def _span(
         self, name: str, attributes: Mapping[str, str], kind: SpanKind, parent: Context | None = None
     ) -> Iterator[None]:
-        """Of an error it tells the code alone: only on its way out of the activity is the message redacted."""
+        """Start a span that records only an error's code; its message is not redacted yet."""
         with self._tracer.start_as_current_span(
             name, parent, kind, attributes, record_exception=False, set_status_on_exception=False
         ) as span:
@@ -108,23 +108,26 @@ class _Interceptor(TracingInterceptor):
 
 
 class _Outbound(OutboundInterceptor):
-    """A watch outlives the change that starts it, and is no part of its trace; what a watch starts is a new one."""
+    """Detaches watches from traces.
+
+    A watch outlives the change that starts it, and its own changes get new traces.
+    """
 
     async def start_workflow(self, input: StartWorkflowInput) -> WorkflowHandle[Any, Any]:
         is_traced = trace.get_current_span().get_span_context().trace_flags.sampled
         if is_traced and not _is_watch(input.workflow):
             return await super().start_workflow(input)
-        before = context.attach(Context())
+        token = context.attach(Context())
         try:
             return await super().start_workflow(input)
         finally:
-            context.detach(before)
+            context.detach(token)
 
 
-class _Beginnings(Sampler):
-    """A trace begins with a request that changes something, or with a change that a node starts by itself.
+class _ChangeSampler(Sampler):
+    """Starts traces only for mutating requests and for changes that the node initiates.
 
-    Not with a watch, which never ends, nor with a look at what is going on.
+    Watches, which never end, and status queries are not sampled.
     """
 
     def should_sample(
@@ -137,12 +140,12 @@ class _Beginnings(Sampler):
         links: Any = None,
         trace_state: Any = None,
     ) -> SamplingResult:
-        started = name.startswith(_STARTS) and not _is_watch(name)
-        begins = started or _METHOD in (attributes or ())
-        return SamplingResult(Decision.RECORD_AND_SAMPLE if begins else Decision.DROP, attributes)
+        started = name.startswith(_START_WORKFLOW_PREFIX) and not _is_watch(name)
+        is_root = started or _METHOD in (attributes or ())
+        return SamplingResult(Decision.RECORD_AND_SAMPLE if is_root else Decision.DROP, attributes)
 
     def get_description(self) -> str:
-        return "what begins a change"
+        return "ChangeSampler"
 
 
 def _is_watch(name: str) -> bool:

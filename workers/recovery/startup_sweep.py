@@ -1,4 +1,4 @@
-"""What should run and does not: asked once, when a node starts."""
+"""Starts missing workflows once, when a node starts."""
 
 import asyncio
 from collections.abc import Container
@@ -10,93 +10,98 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.certificates import watch_certificate
-from activities.options import QUEUE
-from activities.watches import Watching
-from api.runs.starter import import_id
-from iarnet.models.activity_io import ProviderWatchState
+from activities.certificates import ensure_certificate_watch
+from activities.options import SHARED_TASK_QUEUE
+from activities.watches import WatchActivities
+from api.runs.starter import import_workflow_id
 from iarnet.models.app import App
 from iarnet.models.provider import ProviderInfo
+from iarnet.models.watch_state import ProviderWatchState
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.store.base import Store
-from workflows.runtime.search_attributes import NODE
+from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
 
 log = structlog.get_logger()
 
-_RUNS = ("running", "degraded", "failed")
-_CHANGES = ("deploying", "stopping", "deleting")
-# A thousand applications one after the other would keep a node from being ready for seconds.
-_AT_ONCE = 32
+_WATCHED_STATUSES = ("running", "degraded", "failed")
+_CHANGING_STATUSES = ("deploying", "stopping", "deleting")
+# Checking a thousand applications sequentially would delay startup by seconds.
+_CONCURRENCY = 32
 
 
-async def watch_provider(client: Client, info: ProviderInfo, *, added: bool = False) -> None:
-    """`provider.{id}` runs, and knows the provider's home: the node may have another name than before.
+async def ensure_provider_watch(client: Client, info: ProviderInfo, *, added: bool = False) -> None:
+    """Start a provider's watch if necessary, and keep its owning node current: the node may have been renamed.
 
-    `added`: just now. Its watch of before may be ending still. The others are told only what they don't know: who is
-    told something at a start is in the way of what has to go on.
+    A provider that was just `added` is always signaled, because its previous watch may still be ending. Others are
+    signaled only if their node changed, since signals at startup compete with recovery.
     """
     watch = await client.start_workflow(
         "ProviderWatch",
         ProviderWatchState(provider_id=info.id, home=info.home),
         id=f"provider.{info.id}",
-        task_queue=QUEUE,
+        task_queue=SHARED_TASK_QUEUE,
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
         id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
-        static_summary=f"watches {info.name}",
+        static_summary=f"Watch provider {info.name}",
     )
-    if added or (await watch.describe()).typed_search_attributes.get(NODE) != info.home:
+    if added or (await watch.describe()).typed_search_attributes.get(NODE_SEARCH_ATTRIBUTE) != info.home:
         await watch.signal("set_home_node", info.home)
 
 
-async def sweep(client: Client, store: Store, watching: Watching, running: Container[str]) -> None:
-    """Watches of what runs and of certificates, a change with cause `recover` for an app whose change is gone, and
-    the import of an app whose creator died before it could start it.
+async def start_missing_workflows(
+    client: Client, store: Store, watch_activities: WatchActivities, running: Container[str]
+) -> None:
+    """Start the workflows that should be running but are not.
 
-    `running`: the IDs of the runs there are, so that a start costs nothing for each app that has its watch.
+    These are the health watches of running apps, certificate watches, a `recover` change for an app whose change was
+    lost, and the import of an app whose creator crashed. `running` holds the IDs of open workflows, so that an app
+    that has its watch costs no request.
     """
-    turns = asyncio.Semaphore(_AT_ONCE)
+    semaphore = asyncio.Semaphore(_CONCURRENCY)
 
-    async def looked_after(app: App) -> None:
-        async with turns:
-            await _look_after(app, client, store, watching, running)
+    async def check_app(app: App) -> None:
+        async with semaphore:
+            await _check_app(app, client, store, watch_activities, running)
 
-    await asyncio.gather(*map(looked_after, await store.apps.list()))
+    await asyncio.gather(*map(check_app, await store.apps.list()))
     domains = await store.domains.list()
     for domain in domains:
         if domain.certificate != "none":
-            await watch_certificate(client, domain.host)
-    # Whoever deleted an app may have died before anybody heard that its names are gone.
-    kept = {name.split("/")[1] for name in await store.secrets.names("tls/")}
-    for host in kept - {domain.host for domain in domains}:
-        await watch_certificate(client, host, changed=True)
+            await ensure_certificate_watch(client, domain.host)
+    # The process that deleted an app may have crashed before notifying its certificate watches.
+    hosts_with_keys = {name.split("/")[1] for name in await store.secrets.list_names("tls/")}
+    for host in hosts_with_keys - {domain.host for domain in domains}:
+        await ensure_certificate_watch(client, host, changed=True)
 
 
-async def _look_after(app: App, client: Client, store: Store, watching: Watching, running: Container[str]) -> None:
-    if app.status == "idle" and await store.facts.source(app.name) is None:
-        await _import(client, app)
-    if app.status in _RUNS and app.revision and f"watch.{app.name}" not in running:
-        await watching.ensure_watch(app.name)
-    if app.status in _CHANGES and not await is_open(client, f"change.{app.name}"):
-        log.warning("a change has disappeared", app=app.name, status=app.status)
-        await watching.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
+async def _check_app(
+    app: App, client: Client, store: Store, watch_activities: WatchActivities, running: Container[str]
+) -> None:
+    if app.status == "idle" and await store.revisions.get_source(app.name) is None:
+        await _start_import(client, app)
+    if app.status in _WATCHED_STATUSES and app.revision and f"watch.{app.name}" not in running:
+        await watch_activities.ensure_watch(app.name)
+    if app.status in _CHANGING_STATUSES and not await is_workflow_running(client, f"change.{app.name}"):
+        log.warning("change workflow missing; starting recovery", app=app.name, status=app.status)
+        await watch_activities.start_change(ChangeRequest(app=app.name, cause="recover", fetch=False))
 
 
-async def _import(client: Client, app: App) -> None:
-    """Unless it was tried: one that has failed is for a person to start again."""
+async def _start_import(client: Client, app: App) -> None:
+    """Start the import unless it has run before; a user must retry a failed one."""
     with suppress(WorkflowAlreadyStartedError):
         await client.start_workflow(
             "ImportApp",
             ImportRequest(app=app.name, git=app.git),
-            id=import_id(app.name, app.git.ref),
-            task_queue=QUEUE,
+            id=import_workflow_id(app.name, app.git.ref),
+            task_queue=SHARED_TASK_QUEUE,
             id_conflict_policy=WorkflowIDConflictPolicy.FAIL,
             id_reuse_policy=WorkflowIDReusePolicy.REJECT_DUPLICATE,
-            static_summary=f"import {app.name}",
+            static_summary=f"Import {app.name}",
         )
 
 
-async def is_open(client: Client, workflow_id: str) -> bool:
-    """Whether it runs."""
+async def is_workflow_running(client: Client, workflow_id: str) -> bool:
+    """Return whether a workflow with this ID is running."""
     try:
         description = await client.get_workflow_handle(workflow_id).describe()
     except RPCError as error:

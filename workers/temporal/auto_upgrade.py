@@ -1,18 +1,22 @@
-"""Watches move on to new versions of the workers. A module of its own: the sandbox loads it anew for every run."""
+"""Marks watch workflows as auto-upgrade. This is a separate module because the sandbox reimports it for every run."""
 
 import dataclasses
 
 from temporalio.common import VersioningBehavior
 from temporalio.worker import UnsandboxedWorkflowRunner, WorkflowInstance, WorkflowInstanceDetails
 
-WATCHES = ("HealthWatch", "ProviderWatch", "CertificateWatch")
+WATCH_WORKFLOW_TYPES = ("HealthWatch", "ProviderWatch", "CertificateWatch")
 
 
-class Moving(UnsandboxedWorkflowRunner):
-    """Not said at the workflows themselves: the server refuses it of workers that have no version."""
+class AutoUpgradeRunner(UnsandboxedWorkflowRunner):
+    """Workflow runner that lets watches move to new worker versions.
+
+    The workflows cannot declare this themselves, because the server rejects it from unversioned workers.
+    """
 
     def create_instance(self, det: WorkflowInstanceDetails) -> WorkflowInstance:
-        if det.defn.name in WATCHES:
-            moves = dataclasses.replace(det.defn, versioning_behavior=VersioningBehavior.AUTO_UPGRADE)
-            det = dataclasses.replace(det, defn=moves)
+        """Create a workflow instance, with the AUTO_UPGRADE behavior if it is a watch."""
+        if det.defn.name in WATCH_WORKFLOW_TYPES:
+            definition = dataclasses.replace(det.defn, versioning_behavior=VersioningBehavior.AUTO_UPGRADE)
+            det = dataclasses.replace(det, defn=definition)
         return super().create_instance(det)

@@ -1,4 +1,4 @@
-"""The Temporal that a node uses: its own, or one that is there."""
+"""Connects a node to its embedded Temporal server or to an external one."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -19,128 +19,133 @@ from temporalio.api.workflowservice.v1 import (
 from temporalio.client import Client, Interceptor, TLSConfig
 from temporalio.service import GrpcCompression, RPCError, RPCStatusCode
 
-from iarnet.config.sections import Temporal, TemporalTls
+from iarnet.config.sections import TemporalSettings, TemporalTlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from workers.converter import CONVERTER
+from workers.converter import DATA_CONVERTER
 from workers.temporal import embedded_server, search_attributes
-from workers.temporal.connection_errors import refusal
-from workers.temporal.embedded_server import TemporalServer
+from workers.temporal.connection_errors import to_connection_error
+from workers.temporal.embedded_server import EmbeddedTemporalServer
 
 _RETENTION = timedelta(days=30)
-_ANSWER_S = 10.0
-_TRIES, _AGAIN_S = 20, 0.25
-_KNOWN_S = 45.0
-_PUBLISHED_S = 2.5
+_CONNECT_TIMEOUT_S = 10.0
+_CONNECT_ATTEMPTS, _RETRY_INTERVAL_S = 20, 0.25
+_NAMESPACE_TIMEOUT_S = 45.0
+_ATTRIBUTE_PROPAGATION_S = 2.5
 
 
 @dataclass(frozen=True)
-class Connection:
-    """`ui` is the address of the web UI, or empty when we don't know it."""
+class TemporalConnection:
+    """A connected Temporal client. `ui` is the URL of the web UI, or empty if unknown."""
 
     client: Client
     ui: str
 
     @property
-    def runs(self) -> str:
-        """The page of the web UI that lists our runs; its first page is of another namespace."""
+    def workflows_url(self) -> str:
+        """The URL of this namespace's workflow list; the UI's home page shows another namespace."""
         return f"{self.ui}/namespaces/{quote(self.client.namespace)}/workflows" if self.ui else ""
 
 
 @asynccontextmanager
-async def connection(
+async def connect_temporal(
     settings: Settings, identity: str, interceptors: Sequence[Interceptor] = ()
-) -> AsyncIterator[Connection]:
-    """Connected, with the namespace and the search attributes in place. Our own server ends with the block.
+) -> AsyncIterator[TemporalConnection]:
+    """Connect to Temporal, and register the namespace and search attributes.
 
-    Raises `PrerequisiteMissing` when it can't be reached, or lacks something that this node may not add.
+    Without `temporal.address`, an embedded server runs for the duration of the block.
+
+    Raises:
+        PrerequisiteMissing: The server is unreachable, or lacks something that this node may not create.
     """
     if settings.temporal.address:
-        yield await _ready(settings.temporal, settings.temporal.address, identity, interceptors, ui="")
+        yield await _connect(settings.temporal, settings.temporal.address, identity, interceptors, ui="")
         return
     directory = settings.data_dir / "temporal"
     launch = partial(
-        embedded_server.start,
+        embedded_server.start_server,
         directory,
         binary=settings.temporal.binary,
         namespace=settings.temporal.namespace,
         strict=settings.temporal.strict,
-        attributes=search_attributes.ATTRIBUTES,
+        attributes=search_attributes.SEARCH_ATTRIBUTE_TYPES,
     )
     server = await launch(port=settings.temporal.port, ui_port=settings.temporal.ui_port)
-    keeper = asyncio.create_task(embedded_server.keep(server, launch))
+    supervisor = asyncio.create_task(embedded_server.supervise_server(server, launch))
     try:
-        yield await _ours(settings.temporal, server, identity, interceptors)
+        yield await _connect_embedded(settings.temporal, server, identity, interceptors)
     finally:
-        keeper.cancel()
-        await asyncio.wait([keeper])
-        await embedded_server.stop(directory)
+        supervisor.cancel()
+        await asyncio.wait([supervisor])
+        await embedded_server.stop_server(directory)
 
 
-async def _ours(
-    temporal: Temporal, server: TemporalServer, identity: str, interceptors: Sequence[Interceptor]
-) -> Connection:
-    """It may have been killed a moment ago, and look alive: its keeper starts it again at the same address."""
-    for _ in range(_TRIES):
+async def _connect_embedded(
+    temporal: TemporalSettings, server: EmbeddedTemporalServer, identity: str, interceptors: Sequence[Interceptor]
+) -> TemporalConnection:
+    """Connect with retries: the server may just have been killed, and is then restarted at the same address."""
+    for _ in range(_CONNECT_ATTEMPTS):
         with suppress(PrerequisiteMissing):
-            return await _ready(temporal, server.address, identity, interceptors, server.ui)
-        await asyncio.sleep(_AGAIN_S)
-    return await _ready(temporal, server.address, identity, interceptors, server.ui)
+            return await _connect(temporal, server.address, identity, interceptors, server.ui)
+        await asyncio.sleep(_RETRY_INTERVAL_S)
+    return await _connect(temporal, server.address, identity, interceptors, server.ui)
 
 
-async def _ready(
-    temporal: Temporal, address: str, identity: str, interceptors: Sequence[Interceptor], ui: str
-) -> Connection:
+async def _connect(
+    temporal: TemporalSettings, address: str, identity: str, interceptors: Sequence[Interceptor], ui: str
+) -> TemporalConnection:
     try:
-        async with asyncio.timeout(_ANSWER_S):
+        async with asyncio.timeout(_CONNECT_TIMEOUT_S):
             client = await Client.connect(
                 address,
                 namespace=temporal.namespace,
                 identity=identity,
-                data_converter=CONVERTER,
+                data_converter=DATA_CONVERTER,
                 interceptors=interceptors,
-                tls=_tls(temporal.tls) if temporal.tls.enabled else False,
-                # A server nearby needs longer to unpack a message than the network does to bring it.
+                tls=_tls_config(temporal.tls) if temporal.tls.enabled else False,
+                # For a nearby server, decompression takes longer than the transfer it saves.
                 grpc_compression=GrpcCompression.GZIP if temporal.tls.enabled else GrpcCompression.NONE,
-                api_key=_content("api_key_file", temporal.api_key_file).decode().strip() or None,
+                api_key=_read_file("api_key_file", temporal.api_key_file).decode().strip() or None,
             )
             await _ensure_namespace(client)
         await _ensure_attributes(client)
     except (RPCError, RuntimeError, ValueError, TimeoutError) as error:
-        raise refusal(address, error) from error
-    return Connection(client, ui)
+        raise to_connection_error(address, error) from error
+    return TemporalConnection(client, ui)
 
 
-def _tls(tls: TemporalTls) -> TLSConfig:
+def _tls_config(tls: TemporalTlsSettings) -> TLSConfig:
     return TLSConfig(
         domain=tls.server_name or None,
-        server_root_ca_cert=_content("tls.ca_file", tls.ca_file) or None,
-        client_cert=_content("tls.cert_file", tls.cert_file) or None,
-        client_private_key=_content("tls.key_file", tls.key_file) or None,
+        server_root_ca_cert=_read_file("tls.ca_file", tls.ca_file) or None,
+        client_cert=_read_file("tls.cert_file", tls.cert_file) or None,
+        client_private_key=_read_file("tls.key_file", tls.key_file) or None,
     )
 
 
-def _content(key: str, file: Path | None) -> bytes:
-    """Nothing without a file. Raises `InvalidConfig` for one that can't be read."""
+def _read_file(key: str, file: Path | None) -> bytes:
+    """Read an optional file, or raise `InvalidConfig`."""
     try:
         return file.read_bytes() if file else b""
     except OSError as error:
         raise InvalidConfig(
-            f"{file} can't be read: {error.strerror}.", where=f"temporal.{key}", hint="Name a file of this machine."
+            f"Cannot read {file}: {error.strerror}.",
+            where=f"temporal.{key}",
+            hint="Check the path and its permissions.",
         ) from error
 
 
 async def _ensure_attributes(client: Client) -> None:
-    """A namespace that was made just now is known to all parts of a server only after some seconds.
+    """Register the search attributes and wait for them to propagate.
 
-    So are new attributes, and a run that sets one too early would lose ten seconds: nothing tells when the last part
-    of the server has looked, which each does every two seconds.
+    A new namespace takes several seconds to reach all server components. So do new attributes, and a run that sets
+    one too early loses ten seconds. Each component refreshes every two seconds, and nothing signals when all have.
     """
-    deadline = asyncio.get_running_loop().time() + _KNOWN_S
+    deadline = asyncio.get_running_loop().time() + _NAMESPACE_TIMEOUT_S
     while True:
         try:
-            if await search_attributes.ensure(client):
-                await asyncio.sleep(_PUBLISHED_S)
+            if await search_attributes.register_search_attributes(client):
+                await asyncio.sleep(_ATTRIBUTE_PROPAGATION_S)
             return
         except RPCError as error:
             if error.status != RPCStatusCode.NOT_FOUND or asyncio.get_running_loop().time() > deadline:
@@ -149,7 +154,7 @@ async def _ensure_attributes(client: Client) -> None:
 
 
 async def _ensure_namespace(client: Client) -> None:
-    """There, and keeping finished runs for 30 days. A namespace that others administer is used as it is."""
+    """Create the namespace or raise its retention to 30 days. Without permission, the retention stays."""
     retention = Duration()
     retention.FromTimedelta(_RETENTION)
     service = client.workflow_service
@@ -164,8 +169,8 @@ async def _ensure_namespace(client: Client) -> None:
             )
         )
         return
-    kept = found.config.workflow_execution_retention_ttl.ToTimedelta()
-    if kept < _RETENTION:
+    current_retention = found.config.workflow_execution_retention_ttl.ToTimedelta()
+    if current_retention < _RETENTION:
         try:
             await service.update_namespace(
                 UpdateNamespaceRequest(

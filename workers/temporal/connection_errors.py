@@ -1,32 +1,36 @@
-"""Why a Temporal can't be used, in words: what the SDK says is the inside of its own network stack."""
+"""Translates the Temporal SDK's low-level connection errors into actionable messages."""
 
 from iarnet.errors import PrerequisiteMissing
 
-_ADDRESS = "Check temporal.address; leave it empty for a Temporal of our own."
-_CLIENT = "Check whether it wants TLS (temporal.tls), and which client certificate or API key."
+_ADDRESS_HINT = "Check temporal.address, or leave it empty to use the embedded server."
+_CREDENTIALS_HINT = "Check whether the server requires TLS (temporal.tls), a client certificate or an API key."
 _REASONS = (
-    ("dns error", "there is no such host", _ADDRESS),
-    ("Connection refused", "nothing listens there", _ADDRESS),
-    ("NotValidForName", "its certificate is for another name", "Set temporal.tls.server_name to the name in it."),
-    ("InvalidCertificate", "its certificate is not to be trusted", "Set temporal.tls.ca_file to its authority."),
-    ("InvalidContentType", "it does not speak TLS", "Set temporal.tls.enabled to false."),
-    ("Timeout expired", "it does not answer", _ADDRESS),
-    ("AlertReceived", "it refuses our certificate", _CLIENT),
-    ("connection closed", "it ends the connection", _CLIENT),
-    ("transport error", "it ends the connection", _CLIENT),
-    ("h2 protocol error", "it does not speak gRPC", _ADDRESS),
-    ("Unimplemented", "it is no Temporal", _ADDRESS),
+    ("dns error", "host not found", _ADDRESS_HINT),
+    ("Connection refused", "connection refused", _ADDRESS_HINT),
+    (
+        "NotValidForName",
+        "its certificate is for another host name",
+        "Set temporal.tls.server_name to the name in the certificate.",
+    ),
+    ("InvalidCertificate", "its certificate is not trusted", "Set temporal.tls.ca_file to the CA that issued it."),
+    ("InvalidContentType", "the server does not use TLS", "Set temporal.tls.enabled to false."),
+    ("Timeout expired", "connection timed out", _ADDRESS_HINT),
+    ("AlertReceived", "the server rejected the client certificate", _CREDENTIALS_HINT),
+    ("connection closed", "the server closed the connection", _CREDENTIALS_HINT),
+    ("transport error", "the server closed the connection", _CREDENTIALS_HINT),
+    ("h2 protocol error", "the server does not support gRPC", _ADDRESS_HINT),
+    ("Unimplemented", "it is not a Temporal server", _ADDRESS_HINT),
 )
 
 
-def refusal(address: str, error: Exception) -> PrerequisiteMissing:
-    """`error` is what the SDK raised, or a timeout of ours; its own words go along as the log."""
-    said = str(error) or "Timeout expired"
-    known = ((why, hint) for word, why, hint in _REASONS if word in said)
-    why, hint = next(known, (said.rstrip("."), "Check the address, the certificates and the API key."))
+def to_connection_error(address: str, error: Exception) -> PrerequisiteMissing:
+    """Convert an SDK error or a timeout into `PrerequisiteMissing`, with the original text as its log."""
+    original = str(error) or "Timeout expired"
+    known = ((reason, hint) for marker, reason, hint in _REASONS if marker in original)
+    reason, hint = next(known, (original.rstrip("."), "Check the address, the certificates and the API key."))
     return PrerequisiteMissing(
-        f"Temporal at {address} can't be used: {why}.",
+        f"Cannot connect to Temporal at {address}: {reason}.",
         where="temporal.address",
         hint=hint,
-        log=() if why in said else (said,),
+        log=() if reason in original else (original,),
     )

@@ -1,4 +1,4 @@
-"""What Temporal's library says, which is not written in Python, as lines of our log."""
+"""Forwards the log of the Temporal SDK's Rust core to Python logging."""
 
 import logging
 
@@ -10,18 +10,18 @@ from temporalio.runtime import (
     TelemetryFilter,
 )
 
-# Whoever follows a run may ask it in the moment in which it ends. They hear of its end, and nobody lacks anything.
-_USUAL = "Query not found"
+# Harmless: a client that follows a run may query it just as it ends, and then receives its result instead.
+_IGNORED_MESSAGE = "Query not found"
 
 
-def take_over() -> None:
-    """To be called before anything connects to Temporal: without it these lines go to the terminal, in colours."""
-    ours = logging.getLogger("temporalio.core")
-    ours.addFilter(_matters)
-    forwarding = LogForwardingConfig(ours, append_target_to_name=False, prepend_target_on_message=False)
-    said = LoggingConfig(TelemetryFilter(core_level="WARN", other_level="ERROR"), forwarding)
-    Runtime.set_default(Runtime(telemetry=TelemetryConfig(logging=said)), error_if_already_set=False)
+def forward_core_logs() -> None:
+    """Enable log forwarding. Call it before connecting to Temporal, or the core logs directly to the terminal."""
+    logger = logging.getLogger("temporalio.core")
+    logger.addFilter(_is_relevant)
+    forwarding = LogForwardingConfig(logger, append_target_to_name=False, prepend_target_on_message=False)
+    config = LoggingConfig(TelemetryFilter(core_level="WARN", other_level="ERROR"), forwarding)
+    Runtime.set_default(Runtime(telemetry=TelemetryConfig(logging=config)), error_if_already_set=False)
 
 
-def _matters(record: logging.LogRecord) -> bool:
-    return not record.getMessage().startswith(_USUAL)
+def _is_relevant(record: logging.LogRecord) -> bool:
+    return not record.getMessage().startswith(_IGNORED_MESSAGE)

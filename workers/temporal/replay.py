@@ -1,4 +1,4 @@
-"""Would today's code take the decisions that a recorded run took?"""
+"""Replays workflow histories to check that the current code is compatible with them."""
 
 from collections.abc import Sequence
 
@@ -8,37 +8,42 @@ from temporalio.worker import Replayer
 
 from iarnet.errors import NotFound
 from iarnet.models.workflow_io import ReplayReport
-from workers.converter import CONVERTER
-from workers.registry import WORKFLOWS
-from workers.sandbox import runner
-from workflows.runtime.interceptor import RunInterceptor
+from workers.converter import DATA_CONVERTER
+from workers.sandbox import create_workflow_runner
+from workflows.registry import WORKFLOWS
+from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 
-def replayer(workflows: Sequence[type] = WORKFLOWS) -> Replayer:
+def create_replayer(workflows: Sequence[type] = WORKFLOWS) -> Replayer:
+    """Create a replayer with the workers' sandbox, converter and interceptors."""
     return Replayer(
         workflows=list(workflows),
-        workflow_runner=runner(),
-        data_converter=CONVERTER,
-        interceptors=[RunInterceptor()],
+        workflow_runner=create_workflow_runner(),
+        data_converter=DATA_CONVERTER,
+        interceptors=[WorkflowFailureInterceptor()],
     )
 
 
-async def replay(
+async def replay_workflow(
     client: Client, workflow_id: str, run_id: str | None, workflows: Sequence[type] = WORKFLOWS
 ) -> ReplayReport:
-    """Raises `NotFound`."""
+    """Replay a run against the current code and report any nondeterminism.
+
+    Raises:
+        NotFound: Temporal has no such run.
+    """
     handle = client.get_workflow_handle(workflow_id, run_id=run_id)
     try:
         history = await handle.fetch_history()
     except RPCError as error:
         if error.status in (RPCStatusCode.NOT_FOUND, RPCStatusCode.INVALID_ARGUMENT):
             raise NotFound(
-                f"Temporal has no run of {workflow_id}.",
+                f"Workflow {workflow_id} not found in Temporal.",
                 where=workflow_id,
-                hint="Histories are kept for 30 days; `temporal workflow list` shows what there is.",
+                hint="Histories are kept for 30 days. Run `temporal workflow list` to see the available ones.",
             ) from error
         raise
-    result = await replayer(workflows).replay_workflow(history, raise_on_replay_failure=False)
+    result = await create_replayer(workflows).replay_workflow(history, raise_on_replay_failure=False)
     difference = str(result.replay_failure) if result.replay_failure else ""
     run = history.run_id or run_id or ""
     return ReplayReport(workflow_id=workflow_id, run_id=run, same=not difference, difference=difference)

@@ -1,4 +1,4 @@
-"""The search attributes by which runs are found."""
+"""Registration of IARNet's custom search attributes."""
 
 from temporalio.api.enums.v1 import IndexedValueType
 from temporalio.api.operatorservice.v1 import AddSearchAttributesRequest, ListSearchAttributesRequest
@@ -7,7 +7,7 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from iarnet.errors import PrerequisiteMissing
 
-ATTRIBUTES = {
+SEARCH_ATTRIBUTE_TYPES = {
     "IarnetApp": "Keyword",
     "IarnetNode": "Keyword",
     "IarnetCause": "Keyword",
@@ -19,14 +19,17 @@ _TYPES = {
 }
 
 
-async def ensure(client: Client) -> bool:
-    """Register what is missing: a workflow that sets an unknown one would retry for ever. Whether anything was.
+async def register_search_attributes(client: Client) -> bool:
+    """Register the missing search attributes, and return whether any were missing.
 
-    Raises `PrerequisiteMissing` with the commands to run when this client may not register.
+    A workflow that sets an unregistered attribute would retry forever.
+
+    Raises:
+        PrerequisiteMissing: This client may not register them. The hint lists the commands to run.
     """
     service = client.operator_service
     known = await service.list_search_attributes(ListSearchAttributesRequest(namespace=client.namespace))
-    missing = {name: kind for name, kind in ATTRIBUTES.items() if name not in known.custom_attributes}
+    missing = {name: kind for name, kind in SEARCH_ATTRIBUTE_TYPES.items() if name not in known.custom_attributes}
     if not missing:
         return False
     wanted = {name: _TYPES[kind] for name, kind in missing.items()}
@@ -42,7 +45,8 @@ async def ensure(client: Client) -> bool:
             for n, k in missing.items()
         )
         raise PrerequisiteMissing(
-            f"Temporal lacks the search attributes {', '.join(missing)}, and this node may not register them.",
+            f"Temporal is missing the search attributes {', '.join(missing)}, and this node is not "
+            "allowed to register them.",
             where=client.namespace,
             hint=f"Run: {commands}",
         ) from error

@@ -1,6 +1,6 @@
-"""Runs that are pinned to a build of which no worker is left: they would wait for ever, and hear of no cancellation.
+"""Unpins runs whose build has no workers left. They would otherwise wait forever and ignore cancellation.
 
-They go on with the current build, as all do without versions: recorded histories show that it can carry them on.
+They continue on the current build, as all runs do without versioning; replay tests verify that it is compatible.
 """
 
 import asyncio
@@ -16,48 +16,55 @@ from temporalio.client import Client, WorkflowExecution
 from temporalio.common import SearchAttributeKey
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.options import QUEUE
-from workers.temporal.versioning import DEPLOYMENT
+from activities.options import SHARED_TASK_QUEUE
+from workers.temporal.versioning import WORKER_DEPLOYMENT_NAME
 
-_LOOK_S = 60.0
+_CHECK_INTERVAL_S = 60.0
 _VERSION = SearchAttributeKey.for_keyword("TemporalWorkerDeploymentVersion")
-_PINNED = f'ExecutionStatus = "Running" AND TaskQueue = "{QUEUE}" AND TemporalWorkflowVersioningBehavior = "Pinned"'
-_MOVES = WorkflowExecutionOptions(versioning_override=VersioningOverride(auto_upgrade=True))
+_PINNED = (
+    f'ExecutionStatus = "Running" AND TaskQueue = "{SHARED_TASK_QUEUE}" '
+    'AND TemporalWorkflowVersioningBehavior = "Pinned"'
+)
+_AUTO_UPGRADE = WorkflowExecutionOptions(versioning_override=VersioningOverride(auto_upgrade=True))
 
 log = structlog.get_logger()
 
 
-async def unpin_for_ever(client: Client) -> None:
+async def run_unpin_loop(client: Client) -> None:
+    """Unpin orphaned runs once a minute, until cancelled."""
     while True:
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_CHECK_INTERVAL_S)
         try:
-            await unpin(client)
+            await unpin_orphaned_runs(client)
         except RPCError as error:
-            log.warning("runs whose workers are gone can't be looked for now", problem=error.message)
+            log.warning("failed to check for pinned workflows without workers", problem=error.message)
 
 
-async def unpin(client: Client) -> int:
-    """How many there were. A worker counts as gone when Temporal has not heard of it for five minutes."""
-    there = await _versions(client)
-    left = [
-        run async for run in client.list_workflows(_PINNED) if run.typed_search_attributes.get(_VERSION) not in there
+async def unpin_orphaned_runs(client: Client) -> int:
+    """Unpin the runs whose build has no workers, and return their number.
+
+    Temporal stops listing a worker five minutes after its last poll.
+    """
+    active = await _list_active_versions(client)
+    orphaned = [
+        run async for run in client.list_workflows(_PINNED) if run.typed_search_attributes.get(_VERSION) not in active
     ]
-    for run in left:
-        log.warning("no worker of its build is left: the current one carries it on", run=run.id)
+    for run in orphaned:
+        log.warning("workflow unpinned: its build has no workers", run=run.id)
         await _unpin(client, run)
-    return len(left)
+    return len(orphaned)
 
 
-async def _versions(client: Client) -> set[str]:
-    """Those that have workers."""
+async def _list_active_versions(client: Client) -> set[str]:
+    """Return the deployment versions that have workers."""
     found = await client.workflow_service.describe_task_queue(
         DescribeTaskQueueRequest(
             namespace=client.namespace,
-            task_queue=TaskQueue(name=QUEUE),
+            task_queue=TaskQueue(name=SHARED_TASK_QUEUE),
             task_queue_type=TaskQueueType.TASK_QUEUE_TYPE_WORKFLOW,
         )
     )
-    return {f"{DEPLOYMENT}:{poller.deployment_options.build_id}" for poller in found.pollers}
+    return {f"{WORKER_DEPLOYMENT_NAME}:{poller.deployment_options.build_id}" for poller in found.pollers}
 
 
 async def _unpin(client: Client, run: WorkflowExecution) -> None:
@@ -66,11 +73,11 @@ async def _unpin(client: Client, run: WorkflowExecution) -> None:
             UpdateWorkflowExecutionOptionsRequest(
                 namespace=client.namespace,
                 workflow_execution=Run(workflow_id=run.id, run_id=run.run_id),
-                workflow_execution_options=_MOVES,
+                workflow_execution_options=_AUTO_UPGRADE,
                 update_mask=FieldMask(paths=["versioning_override"]),
                 identity=client.identity,
             )
         )
     except RPCError as error:
-        if error.status != RPCStatusCode.NOT_FOUND:  # it has ended meanwhile
+        if error.status != RPCStatusCode.NOT_FOUND:  # the run may have ended in the meantime
             raise

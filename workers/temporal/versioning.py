@@ -1,7 +1,6 @@
-"""Workers of two versions side by side: a run ends on the version that it began on, new ones begin on the newest.
+"""Worker Versioning: a run finishes on the version it started on, and new runs start on the newest.
 
-Temporal's worker deployments do it (https://docs.temporal.io/worker-versioning). All runs are pinned but the watches:
-those never end, and move on.
+Watches never finish, so they upgrade automatically instead. See https://docs.temporal.io/worker-versioning.
 """
 
 import asyncio
@@ -10,7 +9,7 @@ from importlib.metadata import version
 from typing import Any
 
 import structlog
-from temporalio.api.deployment.v1 import WorkerDeploymentVersion as Found
+from temporalio.api.deployment.v1 import WorkerDeploymentVersion as VersionMessage
 from temporalio.api.workflowservice.v1 import (
     DescribeWorkerDeploymentRequest,
     DescribeWorkerDeploymentResponse,
@@ -21,73 +20,77 @@ from temporalio.common import VersioningBehavior, WorkerDeploymentVersion
 from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import WorkerDeploymentConfig
 
-from workers.sandbox import runner
-from workers.temporal.auto_upgrade import Moving
+from workers.sandbox import create_workflow_runner
+from workers.temporal.auto_upgrade import AutoUpgradeRunner
 
-DEPLOYMENT = "iarnet"
+WORKER_DEPLOYMENT_NAME = "iarnet"
 
-_KNOWN_S = 30.0
-_LOOK_S = 0.1
-# Not known yet, known without its queue, changed by another worker since we looked.
-_NOT_YET = (RPCStatusCode.NOT_FOUND, RPCStatusCode.FAILED_PRECONDITION, RPCStatusCode.ABORTED)
+_REGISTRATION_TIMEOUT_S = 30.0
+_RETRY_INTERVAL_S = 0.1
+# The version or its task queue is not registered yet, or another worker changed the deployment concurrently.
+_RETRYABLE_STATUSES = (RPCStatusCode.NOT_FOUND, RPCStatusCode.FAILED_PRECONDITION, RPCStatusCode.ABORTED)
 
 log = structlog.get_logger()
 
 
-def options(build: str) -> dict[str, Any]:
-    """Of a worker that runs workflows. Without a build it takes whatever there is."""
-    if not build:
-        return {"workflow_runner": runner(), **unversioned()}
-    made = WorkerDeploymentVersion(deployment_name=DEPLOYMENT, build_id=build)
+def workflow_worker_options(build_id: str) -> dict[str, Any]:
+    """Return the runner and versioning options of a workflow worker. An empty `build_id` disables versioning."""
+    if not build_id:
+        return {"workflow_runner": create_workflow_runner(), **unversioned_worker_options()}
+    deployment_version = WorkerDeploymentVersion(deployment_name=WORKER_DEPLOYMENT_NAME, build_id=build_id)
     config = WorkerDeploymentConfig(
-        version=made, use_worker_versioning=True, default_versioning_behavior=VersioningBehavior.PINNED
+        version=deployment_version, use_worker_versioning=True, default_versioning_behavior=VersioningBehavior.PINNED
     )
-    return {"workflow_runner": runner(Moving), "deployment_config": config}
+    return {"workflow_runner": create_workflow_runner(AutoUpgradeRunner), "deployment_config": config}
 
 
 @cache
-def unversioned() -> dict[str, Any]:
-    # The default hashes the code of every loaded module: 0.2 s, and 3 s where Python keeps no bytecode.
+def unversioned_worker_options() -> dict[str, Any]:
+    """Return the options of a worker that does not use versioning."""
+    # The default build ID hashes every loaded module, which takes 0.2 s, or 3 s without cached bytecode.
     return {"build_id": version("iarnet")}
 
 
-async def take_over(client: Client, build: str) -> bool:
-    """From now on runs begin on this build, unless a newer one has them: then False. Its workers must be at work.
+async def set_current_version(client: Client, build_id: str) -> bool:
+    """Make this build the current version for new runs, or return False if a newer one is current.
 
-    Raises `RPCError`, also when the server does not know these workers after half a minute.
+    The build's workers must already be polling.
+
+    Raises:
+        RPCError: The request failed, or the server does not know the workers after 30 s.
     """
-    deadline = asyncio.get_running_loop().time() + _KNOWN_S
+    deadline = asyncio.get_running_loop().time() + _REGISTRATION_TIMEOUT_S
     while True:
         try:
-            return await _set_current(client, build)
+            return await _try_set_current(client, build_id)
         except RPCError as error:
-            if error.status not in _NOT_YET or asyncio.get_running_loop().time() > deadline:
+            if error.status not in _RETRYABLE_STATUSES or asyncio.get_running_loop().time() > deadline:
                 raise
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_RETRY_INTERVAL_S)
 
 
-async def _set_current(client: Client, build: str) -> bool:
+async def _try_set_current(client: Client, build_id: str) -> bool:
     service = client.workflow_service
     found: DescribeWorkerDeploymentResponse = await service.describe_worker_deployment(
-        DescribeWorkerDeploymentRequest(namespace=client.namespace, deployment_name=DEPLOYMENT)
+        DescribeWorkerDeploymentRequest(namespace=client.namespace, deployment_name=WORKER_DEPLOYMENT_NAME)
     )
-    current: Found = found.worker_deployment_info.routing_config.current_deployment_version
-    if current.build_id and _order(current.build_id) >= _order(build):
-        if current.build_id != build:
-            log.info("new runs begin on a newer build", build=build, current=current.build_id)
-        return current.build_id == build
+    current: VersionMessage = found.worker_deployment_info.routing_config.current_deployment_version
+    if current.build_id and _parse_version(current.build_id) >= _parse_version(build_id):
+        if current.build_id != build_id:
+            log.info("a newer build is the current version", build=build_id, current=current.build_id)
+        return current.build_id == build_id
     await service.set_worker_deployment_current_version(
         SetWorkerDeploymentCurrentVersionRequest(
             namespace=client.namespace,
-            deployment_name=DEPLOYMENT,
-            build_id=build,
+            deployment_name=WORKER_DEPLOYMENT_NAME,
+            build_id=build_id,
             conflict_token=found.conflict_token,
             identity=client.identity,
         )
     )
-    log.info("new runs begin here", build=build, before=current.build_id)
+    log.info("build set as the current version", build=build_id, before=current.build_id)
     return True
 
 
-def _order(build: str) -> tuple[int, ...]:
-    return tuple(map(int, build.split(".")))
+def _parse_version(build_id: str) -> tuple[int, ...]:
+    return tuple(map(int, build_id.split(".")))

@@ -1,23 +1,25 @@
-"""Which analysis stands behind `Analyser`: the built-in one, or another that was set."""
+"""Factories of the Git source store and of the built-in or external analyzer."""
 
 from functools import partial
 from pathlib import Path
 
-from iarnet.analysis_service.base import Analyser
-from iarnet.analysis_service.local import BuiltIn
-from iarnet.analysis_service.one_off import Unimported
-from iarnet.analysis_service.temp_dirs import Scratch
+from iarnet.analysis_service.base import Analyzer
+from iarnet.analysis_service.local import BuiltInAnalyzer
+from iarnet.analysis_service.one_off import OneOffAnalyzer
+from iarnet.analysis_service.temp_dirs import TempDirectories
 from iarnet.config.settings import Settings
 from iarnet.models.analysis import Analysis
-from iarnet.secrets.base import Secrets
-from iarnet.sources.base import Sources, Tree
-from iarnet.sources.git import GitSources, Recall, SourceLimits
+from iarnet.secrets.base import SecretStore
+from iarnet.sources.base import SourceStore, SourceTree
+from iarnet.sources.git import GitSourceStore, SourceLimits, SourceLookup
 
 
-def git_sources(settings: Settings, secrets: Secrets, directory: Path, recall: Recall | None = None) -> GitSources:
-    """An object store in that folder, by the rules of the settings."""
+def create_source_store(
+    settings: Settings, secrets: SecretStore, directory: Path, recall: SourceLookup | None = None
+) -> GitSourceStore:
+    """Create a Git source store in `directory`, with the configured limits."""
     git = settings.git
-    return GitSources(
+    return GitSourceStore(
         directory,
         allow_file=git.allow_file,
         allow_http=git.allow_http,
@@ -31,36 +33,43 @@ def git_sources(settings: Settings, secrets: Secrets, directory: Path, recall: R
     )
 
 
-def analyser(settings: Settings, sources: Sources) -> Analyser:
-    built_in, other = BuiltIn(sources, analyze), settings.analysis
-    if not other.address:
+def create_analyzer(settings: Settings, sources: SourceStore) -> Analyzer:
+    """Create the built-in analyzer, or the configured external one with the built-in one as its fallback."""
+    built_in, external = BuiltInAnalyzer(sources, run_builtin_analysis), settings.analysis
+    if not external.address:
         return built_in
-    # Not among the imports of every node: few have one.
-    from iarnet.analysis_service.grpc_client import ExternalAnalyser
+    # Imported lazily: few nodes use an external analyzer.
+    from iarnet.analysis_service.grpc_client import ExternalAnalyzer
 
-    return ExternalAnalyser(
-        address=other.address,
-        timeout_s=other.timeout_s,
+    return ExternalAnalyzer(
+        address=external.address,
+        timeout_s=external.timeout_s,
         sources=sources,
-        scratch=_scratch(settings),
-        instead=built_in,
-        token_file=other.token_file,
-        tls=other.tls.enabled,
-        ca_file=other.tls.ca_file,
+        temp_dirs=_create_temp_dirs(settings),
+        fallback=built_in,
+        token_file=external.token_file,
+        tls=external.tls.enabled,
+        ca_file=external.tls.ca_file,
     )
 
 
-def unimported(settings: Settings, secrets: Secrets) -> Unimported:
-    return Unimported(_scratch(settings), partial(git_sources, settings, secrets), partial(analyser, settings))
+def create_one_off_analyzer(settings: Settings, secrets: SecretStore) -> OneOffAnalyzer:
+    """Create the service that analyzes a repository without importing it."""
+    return OneOffAnalyzer(
+        _create_temp_dirs(settings),
+        partial(create_source_store, settings, secrets),
+        partial(create_analyzer, settings),
+    )
 
 
-def analyze(tree: Tree) -> Analysis:
-    # Imported with the first repository: all that recognises a language is not needed to go on after a restart.
+def run_builtin_analysis(tree: SourceTree) -> Analysis:
+    """Run the built-in analysis on a source tree."""
+    # Imported lazily: the language detectors are not needed to resume work after a restart.
     from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
     from iarnet.analysis.engine import analyze
 
     return analyze(tree, ecosystems=ECOSYSTEMS)
 
 
-def _scratch(settings: Settings) -> Scratch:
-    return Scratch(settings.workspace_dir / "analyses")
+def _create_temp_dirs(settings: Settings) -> TempDirectories:
+    return TempDirectories(settings.workspace_dir / "analyses")

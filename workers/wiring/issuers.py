@@ -1,55 +1,64 @@
-"""Who signs certificates, made when it is asked: what they need takes a third of a second to import."""
+"""Certificate issuers, created on first use because their dependencies take 0.3 s to import."""
 
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Generic, TypeVar
 
-from iarnet.certificates.base import Issuer, Pair, Prove
+from iarnet.certificates.base import CertificateIssuer, IssuedCertificate, PublishChallenge
 from iarnet.config.settings import Settings
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock
 
+if TYPE_CHECKING:
+    from iarnet.certificates.internal_ca import InternalCA
 
-class LateIssuer:
-    """`Issuer` by one that `make` makes, in a thread and once."""
-
-    def __init__(self, make: Callable[[], Any]) -> None:
-        self._make = make
-        self._made: asyncio.Task[Any] | None = None
-
-    async def issue(self, host: str, prove: Prove) -> Pair:
-        issuer: Issuer = await self.get()
-        return await issuer.issue(host, prove)
-
-    async def get(self) -> Any:
-        self._made = self._made or asyncio.create_task(asyncio.to_thread(self._make))
-        return await asyncio.shield(self._made)
+T = TypeVar("T", bound=CertificateIssuer)
 
 
-class NodeIssuers:
-    """By the kind of a domain's certificate."""
+class LazyIssuer(Generic[T]):
+    """A certificate issuer that delegates to one created by `factory`, once and in a thread."""
 
-    def __init__(self, settings: Settings, secrets: Secrets, clock: Clock) -> None:
-        self._own = LateIssuer(partial(_own, settings, secrets, clock))
-        acme = LateIssuer(partial(_acme, settings, secrets, clock))
-        self.by_kind: dict[str, Issuer] = {"internal": self._own, "acme": acme}
+    def __init__(self, factory: Callable[[], T]) -> None:
+        self._factory = factory
+        self._creation: asyncio.Task[T] | None = None
 
-    async def authority(self) -> str:
-        """What has to be trusted for our own certificates, PEM."""
-        certificate: str = await (await self._own.get()).certificate()
-        return certificate
+    async def issue(self, host: str, publish_challenge: PublishChallenge) -> IssuedCertificate:
+        """Issue a certificate, creating the real issuer first if necessary."""
+        issuer = await self.get()
+        return await issuer.issue(host, publish_challenge)
+
+    async def get(self) -> T:
+        """Return the real issuer, creating it on the first call."""
+        self._creation = self._creation or asyncio.create_task(asyncio.to_thread(self._factory))
+        return await asyncio.shield(self._creation)
 
 
-def _own(settings: Settings, secrets: Secrets, clock: Clock) -> Any:
+class CertificateIssuers:
+    """The node's certificate issuers, by certificate kind."""
+
+    def __init__(self, settings: Settings, secrets: SecretStore, clock: Clock) -> None:
+        self._internal = LazyIssuer(partial(_create_internal_ca, settings, secrets, clock))
+        acme = LazyIssuer(partial(_create_acme_issuer, settings, secrets, clock))
+        self.by_kind: dict[str, CertificateIssuer] = {"internal": self._internal, "acme": acme}
+
+    async def get_ca_certificate(self) -> str:
+        """Return the internal CA's certificate (PEM), which clients must trust."""
+        return await (await self._internal.get()).certificate()
+
+
+def _create_internal_ca(settings: Settings, secrets: SecretStore, clock: Clock) -> "InternalCA":
+    from iarnet.certificates.internal_ca import InternalCA
+
     names = settings.gateway.internal_ca_names
-    return import_module("iarnet.certificates.internal_ca").OwnAuthority(secrets, settings.node_name, clock, names)
+    return InternalCA(secrets, settings.node_name, clock, names)
 
 
-def _acme(settings: Settings, secrets: Secrets, clock: Clock) -> Any:
+def _create_acme_issuer(settings: Settings, secrets: SecretStore, clock: Clock) -> CertificateIssuer:
+    from iarnet.certificates.acme_issuer import AcmeIssuer
+
     acme = settings.gateway.acme
-    return import_module("iarnet.certificates.acme_issuer").AcmeServer(
+    return AcmeIssuer(
         acme.directory,
         agree=acme.agree,
         email=acme.email,

@@ -1,4 +1,4 @@
-"""Envoy and what drives it, put together. A module of its own, because its imports take a third of a second."""
+"""Wiring of the local Envoy and its control plane. Imported lazily, because its dependencies take 0.3 s to load."""
 
 import asyncio
 from contextlib import AsyncExitStack
@@ -6,35 +6,41 @@ from typing import Any
 
 from iarnet.config.settings import Settings
 from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.config.virtual_hosts import Ports
-from iarnet.gateway.envoy.domains import Names
+from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
+from iarnet.gateway.envoy.domains import DomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import Admin
-from iarnet.gateway.envoy.process.paths import Place, place
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.secrets.base import Secrets
-from iarnet.store.base import Store, Traffic
-from workers.process.mode import local_provider
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Store, TrafficRepository
+from workers.process.mode import get_local_provider_id
 
 
-async def started(stack: AsyncExitStack, settings: Settings, store: Store, secrets: Secrets) -> EnvoyGateway:
-    """The one of the last node, when it still runs. It ends with the stack if there is nothing to lead to any more.
+async def start_local_gateway(
+    stack: AsyncExitStack, settings: Settings, store: Store, secrets: SecretStore
+) -> EnvoyGateway:
+    """Start Envoy, or adopt the running one, and return its gateway.
 
-    Raises `PrerequisiteMissing`, `GatewayUnavailable`.
+    When the stack closes, Envoy is stopped only if it has no services.
+
+    Raises:
+        PrerequisiteMissing: Envoy cannot be started.
+        GatewayUnavailable: Envoy does not respond.
     """
-    where, provider_id = place(settings.data_dir / "gateway"), local_provider(settings)
-    admin, ads, traffic = Admin(where.admin), AdsServer(), store.traffic
+    paths, provider_id = prepare_envoy_paths(settings.data_dir / "gateway"), get_local_provider_id(settings)
+    admin, ads, traffic = EnvoyAdminClient(paths.admin), AdsServer(), store.traffic
     address = settings.docker.publish_address
-    ports = Ports(address, settings.gateway.http_port, settings.gateway.https_port, where.access_log)
+    ports = IngressConfig(address, settings.gateway.http_port, settings.gateway.https_port, paths.access_log)
     gateway = EnvoyGateway(
         traffic,
         provider_id,
         ads,
         admin,
-        Names(store.domains, secrets, ads, ports),
-        journal=where.journal,
-        access_log=where.access_log,
+        DomainSync(store.domains, secrets, ads, ports),
+        health_log=paths.health_log,
+        access_log=paths.access_log,
         publish_address=address,
     )
     options: dict[str, Any] = {
@@ -42,20 +48,20 @@ async def started(stack: AsyncExitStack, settings: Settings, store: Store, secre
         "concurrency": settings.gateway.threads,
         "access_log": settings.gateway.access_log,
     }
-    envoy = await local.start(where, **options)
-    await access_log.set_share(admin, settings.gateway.access_log)
-    stack.push_async_callback(_leave, where, traffic, provider_id)
-    await gateway.start(where.ads)
+    envoy = await local.start_envoy(paths, **options)
+    await access_log.set_sample_rate(admin, settings.gateway.access_log)
+    stack.push_async_callback(_stop_if_unused, paths, traffic, provider_id)
+    await gateway.start(paths.ads)
     stack.push_async_callback(gateway.aclose)
     for service in (
-        local.keep(where, envoy, **options),
-        access_log.keep_short(where.access_log, admin),
-        gateway.measure(),
+        local.supervise_envoy(paths, envoy, **options),
+        access_log.run_log_rotation(paths.access_log, admin),
+        gateway.run_traffic_sampler(),
     ):
         stack.callback(asyncio.create_task(service).cancel)
     return gateway
 
 
-async def _leave(where: Place, traffic: Traffic, provider_id: str) -> None:
-    if not await traffic.services(provider_id=provider_id):
-        await local.stop(where)
+async def _stop_if_unused(paths: EnvoyPaths, traffic: TrafficRepository, provider_id: str) -> None:
+    if not await traffic.list_services(provider_id=provider_id):
+        await local.stop_envoy(paths)

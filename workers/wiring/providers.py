@@ -1,6 +1,6 @@
-"""The providers of a node: attached when they can be had, and looked for again while they can't.
+"""Attaches a node's providers, and retries those that are unavailable.
 
-Where several nodes share a store, each provider has one home: the node that was first to claim it.
+If several nodes share a store, each provider is owned by the first node that claims it.
 """
 
 import asyncio
@@ -12,247 +12,284 @@ import structlog
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.builds.lazy import LateBuilder
+from iarnet.builds.lazy import LazyBuilder
 from iarnet.errors import Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import Capacity, Resources
-from iarnet.monitoring.registry import NodeMonitors
-from iarnet.planning.node_selection import is_absent
+from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import Provider
-from iarnet.providers.registry import ProviderRegistry, info_of, local_info
+from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
-from workers.recovery.startup_sweep import watch_provider
-from workers.wiring.remote_gateways import Remotes
+from workers.recovery.startup_sweep import ensure_provider_watch
+from workers.wiring.remote_gateways import RemoteGateways
 
-_AGAIN_S = 2.0
-_PREPARED_S = 30.0
-_NOTHING = Capacity(total=Resources(), used=Resources(), available=Resources())
+_SYNC_INTERVAL_S = 2.0
+_GATEWAY_IMAGE_TIMEOUT_S = 30.0
+_NO_CAPACITY = Capacity(total=Resources(), used=Resources(), available=Resources())
 
 log = structlog.get_logger()
 
 
 @dataclass(frozen=True)
-class Attachments:
-    """`docker_urls`: where an engine of this machine may be, which is called `local`; none when it is not to be used.
+class ProviderSupervisor:
+    """Adds, restores and removes the providers of a node. Each attached provider has a monitor and a watch.
 
-    `shared`: other nodes use the same store. A provider that is attached is monitored and has its workflow.
-    `_problems` is what was said of the others. A node that doesn't attach leaves to others what is added.
+    Attributes:
+        local_provider_id: The provider ID of the local Docker engine.
+        docker_urls: Where to look for the local engine; empty if it is disabled.
+        shares_store: Other nodes use the same store.
+        can_own_providers: If False, newly added providers are left to other nodes.
+        _problems: The last reported error of each provider that could not be attached.
     """
 
     node: str
     providers: ProviderRegistry
     store: Store
-    monitors: NodeMonitors
-    builder: LateBuilder
-    remotes: Remotes
+    monitors: ProviderMonitorRegistry
+    builder: LazyBuilder
+    remote_gateways: RemoteGateways
     client: Client
-    local: str
+    local_provider_id: str
     docker_urls: tuple[str, ...]
-    shared: bool
-    attaches: bool
+    shares_store: bool
+    can_own_providers: bool
     clock: Clock
     _problems: dict[str, str] = field(default_factory=dict)
-    _turn: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     @asynccontextmanager
-    async def looking(self) -> AsyncIterator[None]:
-        """What can be had now is attached at the beginning, the rest when it can be had."""
-        await self._look()
-        task = asyncio.create_task(self._look_again())
+    async def supervise(self) -> AsyncIterator[None]:
+        """Attach the available providers, and keep retrying the others for the duration of the block."""
+        await self._sync()
+        task = asyncio.create_task(self._run_sync_loop())
         try:
             yield
         finally:
             task.cancel()
             await asyncio.wait([task])
 
-    async def take(self, provider: Provider) -> None:
-        """One that is made already. Raises `AlreadyExists`."""
+    async def attach_existing(self, provider: Provider) -> None:
+        """Attach an existing provider object, or raise `AlreadyExists` if its ID is in use."""
         self.providers.add(provider)
         await self._attach(provider)
 
     async def add(self, registration: ProviderRegistration) -> ProviderHealth:
-        """Registered only when it answers: a row alone would be a provider that never worked.
+        """Connect to a provider and register it. An unreachable provider is not stored.
 
-        Raises `ProviderUnavailable`, `AlreadyExists`, `InvalidInput`, and `NotFound` for a secret that is not there.
+        Raises:
+            ProviderUnavailable: The provider does not respond.
+            AlreadyExists: The ID is in use.
+            InvalidInput: The registration is invalid or uses the local engine's ID.
+            NotFound: A referenced secret does not exist.
         """
-        if registration.id == self.local:
-            raise InvalidInput(f"{self.local} is this node's own engine.", where="id", hint="Choose another id.")
-        async with self._turn:
+        if registration.id == self.local_provider_id:
+            raise InvalidInput(
+                f"{self.local_provider_id} is this node's local Docker engine.", where="id", hint="Choose another ID."
+            )
+        async with self._lock:
             provider = await self.providers.register(registration)
             try:
-                health = await _reachable(provider)
+                health = await _require_reachable(provider)
                 await self.store.providers.register(registration)
-                fault_injection.reached("provider.registered")
+                fault_injection.crash_if_armed("provider.registered")
             except BaseException:
-                await self.providers.forget(registration.id)
+                await self.providers.unregister(registration.id)
                 raise
-            if self.attaches and await self._is_home_of(registration):
+            if self.can_own_providers and await self._owns(registration):
                 await self._attach(provider, added=True)
-            elif self.attaches:
-                await self.providers.forget(registration.id)
+            elif self.can_own_providers:
+                await self.providers.unregister(registration.id)
             return health
 
     async def remove(self, provider_id: str) -> None:
-        """Raises `NotFound`, and `Conflict` while applications are there. From a provider that is lost they go."""
-        async with self._turn:
+        """Unregister a provider. If it is unreachable, the records of its instances are deleted too.
+
+        Raises:
+            NotFound: The provider is not registered.
+            Conflict: The provider is reachable and still runs applications, or is the local engine.
+        """
+        async with self._lock:
             await self._require_registered(provider_id)
-            await self._leave(provider_id)
+            await self._delete_instance_records(provider_id)
             await self._end_watch(provider_id)
             await self._detach(provider_id)
             await self.store.providers.unregister(provider_id)
 
-    async def _look_again(self) -> None:
+    async def _run_sync_loop(self) -> None:
         while True:
-            await asyncio.sleep(_AGAIN_S)
+            await asyncio.sleep(_SYNC_INTERVAL_S)
             try:
-                await self._look()
+                await self._sync()
             except (IarnetError, RPCError) as error:
-                log.warning("providers can't be looked for now", problem=str(error))
+                log.warning("provider sync failed", problem=str(error))
             except Exception:
-                log.exception("providers can't be looked for now")
+                log.exception("provider sync failed")
 
-    async def _look(self) -> None:
-        await asyncio.gather(self._find_docker(), self._restore(), self._let_go())
+    async def _sync(self) -> None:
+        await asyncio.gather(self._attach_local_docker(), self._restore(), self._detach_removed())
 
-    async def _find_docker(self) -> None:
-        if self._has(self.local):
+    async def _attach_local_docker(self) -> None:
+        if self._is_attached(self.local_provider_id):
             return
         for url in self.docker_urls:
-            if provider := await self.providers.find_docker([url]):
-                self.builder.use(url)
+            if provider := await self.providers.discover_local_docker([url]):
+                self.builder.use_engine(url)
                 await self._attach(provider)
                 return
-        await self._say_no_docker()
+        await self._report_missing_docker()
 
-    async def _say_no_docker(self) -> None:
-        """Also of one that was there when the node ran before, so that nothing is placed on it."""
-        states = await self.store.providers.states()
-        before = next((s.info for s in states if s.info.id == self.local), None)
-        if before and before.home != self.node:
+    async def _report_missing_docker(self) -> None:
+        """Mark the local engine as unreachable, even if it was active before, so that placement skips it."""
+        states = await self.store.providers.list_states()
+        previous = next((s.info for s in states if s.info.id == self.local_provider_id), None)
+        if previous and previous.home != self.node:
             return
         if self.docker_urls:
             where = ", ".join(self.docker_urls)
-            hint = "Start Docker: it is found within seconds. `iarnet doctor` says more."
-            await self._say(local_info(self.node, self.local), f"No Docker engine answers at {where}.", hint)
-        elif before:
+            hint = "Start Docker; it is detected within seconds. Run `iarnet doctor` for details."
+            await self._report_error(
+                local_provider_info(self.node, self.local_provider_id),
+                f"No Docker engine is reachable at {where}.",
+                hint,
+            )
+        elif previous:
             hint = "Set docker.host, or connect an engine with `iarnet providers add`."
-            await self._say(before, "This node uses no Docker of this machine.", hint)
+            await self._report_error(previous, "The local Docker engine is disabled on this node.", hint)
 
     async def _restore(self) -> None:
-        """Attach what is registered and is not attached."""
-        async with self._turn:
-            registered = await self.store.providers.registrations()
-            missing = [r for r in registered if not self._has(r.id) and await self._is_home_of(r)]
+        """Attach the registered providers that this node owns and has not attached yet."""
+        async with self._lock:
+            registered = await self.store.providers.list_registrations()
+            missing = [r for r in registered if not self._is_attached(r.id) and await self._owns(r)]
             await asyncio.gather(*(self._restore_one(r) for r in missing))
 
-    async def _is_home_of(self, registration: ProviderRegistration) -> bool:
-        """Of a node that is alone, also under another name than before."""
-        if not self.shared:
+    async def _owns(self, registration: ProviderRegistration) -> bool:
+        """Return whether this node owns a provider, claiming it if unowned.
+
+        A single node owns all, even after a rename.
+        """
+        if not self.shares_store:
             return True
-        states = await self.store.providers.states()
+        states = await self.store.providers.list_states()
         if known := next((s for s in states if s.info.id == registration.id), None):
             return known.info.home == self.node
-        if not self.attaches:
+        if not self.can_own_providers:
             return False
-        return await self.store.providers.claim(self._unseen(info_of(registration, self.node))) == self.node
+        return (
+            await self.store.providers.claim_home(
+                self._unreachable_state(registered_provider_info(registration, self.node))
+            )
+            == self.node
+        )
 
-    async def _let_go(self) -> None:
-        """What was removed by way of another node."""
-        if not self.shared:
+    async def _detach_removed(self) -> None:
+        """Detach the providers that were removed through another node, and delete the state that our monitor stored
+        since.
+        """
+        if not self.shares_store:
             return
-        async with self._turn:
-            registered = {r.id for r in await self.store.providers.registrations()}
+        async with self._lock:
+            registered = {r.id for r in await self.store.providers.list_registrations()}
             for provider in self.providers.all():
                 if provider.info.origin != "internal" and provider.info.id not in registered:
                     await self._detach(provider.info.id)
-                    await self.store.providers.unregister(provider.info.id)  # its state, which we kept
+                    await self.store.providers.unregister(provider.info.id)
 
     async def _restore_one(self, registration: ProviderRegistration) -> None:
         try:
             provider = await self.providers.register(registration)
         except IarnetError as error:
-            await self._say(info_of(registration, self.node), error.message, error.hint)
+            await self._report_error(registered_provider_info(registration, self.node), error.message, error.hint)
         else:
             await self._attach(provider)
 
-    def _has(self, provider_id: str) -> bool:
+    def _is_attached(self, provider_id: str) -> bool:
         return any(p.info.id == provider_id for p in self.providers.all())
 
     async def _attach(self, provider: Provider, *, added: bool = False) -> None:
-        """All of it or nothing: what is attached by half would count as attached, and not be tried again."""
+        """Attach a provider completely or not at all: a partly attached one would never be retried."""
         try:
-            await self.remotes.attach(provider, self.builder, _PREPARED_S if added else 0)
+            await self.remote_gateways.attach(provider, self.builder, _GATEWAY_IMAGE_TIMEOUT_S if added else 0)
             await self.monitors.add(provider)
-            await watch_provider(self.client, provider.info, added=added)
+            await ensure_provider_watch(self.client, provider.info, added=added)
         except BaseException:
-            await self._drop(provider.info.id)
+            await self._undo_attach(provider.info.id)
             raise
         self._problems.pop(provider.info.id, None)
         log.info("provider attached", provider=provider.info.id, host=provider.info.host)
 
-    async def _drop(self, provider_id: str) -> None:
-        """Here alone: what it runs, and leads there, goes on."""
+    async def _undo_attach(self, provider_id: str) -> None:
+        """Undo a partial attachment on this node. The provider's instances and gateway keep running."""
         await self.monitors.remove(provider_id)
-        await self.remotes.drop(provider_id)
-        await self.providers.forget(provider_id)
+        await self.remote_gateways.detach(provider_id)
+        await self.providers.unregister(provider_id)
 
     async def _detach(self, provider_id: str) -> None:
-        """Its instances run on."""
+        """Detach a removed provider and delete its gateway. Its instances keep running."""
         await self.monitors.remove(provider_id)
-        await self.remotes.remove(provider_id)
-        await self.providers.forget(provider_id)
+        await self.remote_gateways.remove(provider_id)
+        await self.providers.unregister(provider_id)
         self._problems.pop(provider_id, None)
         log.info("provider removed", provider=provider_id)
 
-    async def _say(self, info: ProviderInfo, problem: str, hint: str) -> None:
-        """Once, in the log and in the list of providers."""
+    async def _report_error(self, info: ProviderInfo, problem: str, hint: str) -> None:
+        """Log an attachment error and store it in the provider's state, unless it is unchanged."""
         if self._problems.get(info.id) == problem:
             return
         self._problems[info.id] = problem
-        log.warning("provider can't be attached", provider=info.id, problem=problem, hint=hint)
-        await self.store.providers.save_state(self._unseen(info, problem, hint))
+        log.warning("failed to attach provider", provider=info.id, problem=problem, hint=hint)
+        await self.store.providers.save_state(self._unreachable_state(info, problem, hint))
 
-    def _unseen(self, info: ProviderInfo, problem: str = "", hint: str = "") -> ProviderState:
+    def _unreachable_state(self, info: ProviderInfo, problem: str = "", hint: str = "") -> ProviderState:
         health = ProviderHealth(reachable=False, problem=problem, hint=hint)
-        return ProviderState(info=info, status="unreachable", capacity=_NOTHING, health=health, seen_at=self.clock())
+        return ProviderState(
+            info=info, status="unreachable", capacity=_NO_CAPACITY, health=health, seen_at=self.clock()
+        )
 
     async def _require_registered(self, provider_id: str) -> None:
-        registered = [r.id for r in await self.store.providers.registrations()]
+        registered = [r.id for r in await self.store.providers.list_registrations()]
         if provider_id in registered:
             return
-        if provider_id == self.local and self._has(self.local):
-            hint = "Start the node with docker.host set to none to do without it."
-            raise Conflict(f"{self.local} is this node's own engine.", where=self.local, hint=hint)
+        if provider_id == self.local_provider_id and self._is_attached(self.local_provider_id):
+            hint = "To disable it, start the node with docker.host set to none."
+            raise Conflict(
+                f"{self.local_provider_id} is this node's local Docker engine.",
+                where=self.local_provider_id,
+                hint=hint,
+            )
         known = ", ".join(registered) or "none"
-        raise NotFound(f"No provider {provider_id} is registered.", where=provider_id, hint=f"Registered: {known}.")
+        raise NotFound(
+            f"Provider {provider_id} is not registered.", where=provider_id, hint=f"Registered providers: {known}."
+        )
 
-    async def _leave(self, provider_id: str) -> None:
+    async def _delete_instance_records(self, provider_id: str) -> None:
         instances = await self.store.instances.list(provider_id=provider_id)
-        leases = await self.store.ledger.leases(provider_id=provider_id)
+        leases = await self.store.ledger.list_leases(provider_id=provider_id)
         if apps := sorted({i.app for i in instances} | {x.app for x in leases}):
-            await self._require_lost(provider_id, apps)
+            await self._require_unreachable(provider_id, apps)
         await self.store.ledger.release([lease.id for lease in leases])
         for instance in instances:
-            await self.store.instances.forget(instance.name, provider_id)
+            await self.store.instances.delete(instance.name, provider_id)
 
-    async def _require_lost(self, provider_id: str, apps: list[str]) -> None:
+    async def _require_unreachable(self, provider_id: str, apps: list[str]) -> None:
         names = ", ".join(apps)
-        if await self._answers(provider_id):
+        if await self._is_reachable(provider_id):
             raise Conflict(
-                f"{provider_id} runs {names}.",
+                f"Provider {provider_id} is still running {names}.",
                 where=provider_id,
-                hint=f"Stop or delete first what is there: iarnet stop {apps[0]}.",
+                hint=f"Stop or delete its apps first: iarnet stop {apps[0]}.",
             )
-        log.warning("forgetting what is on a provider that is lost", provider=provider_id, apps=names)
+        log.warning("deleting instance records of an unreachable provider", provider=provider_id, apps=names)
 
-    async def _answers(self, provider_id: str) -> bool:
-        """To whichever node is its home."""
-        if self._has(provider_id):
-            return (await self.providers.get(provider_id).check()).reachable
-        states = await self.store.providers.states()
+    async def _is_reachable(self, provider_id: str) -> bool:
+        """Return whether the provider is reachable from its owning node."""
+        if self._is_attached(provider_id):
+            return (await self.providers.get(provider_id).check_health()).reachable
+        states = await self.store.providers.list_states()
         known = next((s for s in states if s.info.id == provider_id), None)
-        return bool(known and known.status == "active" and not is_absent(known, self.clock()))
+        return bool(known and known.status == "active" and not is_provider_stale(known, self.clock()))
 
     async def _end_watch(self, provider_id: str) -> None:
         try:
@@ -262,8 +299,8 @@ class Attachments:
                 raise
 
 
-async def _reachable(provider: Provider) -> ProviderHealth:
-    health = await provider.check()
+async def _require_reachable(provider: Provider) -> ProviderHealth:
+    health = await provider.check_health()
     if not health.reachable:
         raise ProviderUnavailable(health.problem, where=provider.info.id, hint=health.hint)
     return health

@@ -1,4 +1,4 @@
-"""The providers that an API without a worker can ask itself, for logs and whether they answer. It watches none."""
+"""Provider clients of an API-only process, which reads logs and checks connectivity but monitors nothing."""
 
 import asyncio
 from collections.abc import Sequence
@@ -9,30 +9,30 @@ from iarnet.errors import IarnetError
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.store.base import Store
 
-_LOOK_S = 2.0
+_SYNC_INTERVAL_S = 2.0
 
 log = structlog.get_logger()
 
 
-async def keep(providers: ProviderRegistry, store: Store, docker_urls: Sequence[str]) -> None:
-    """Those that are registered, and this machine's engine if it is to be used; until cancelled."""
+async def sync_provider_clients(providers: ProviderRegistry, store: Store, docker_urls: Sequence[str]) -> None:
+    """Keep clients for the registered providers and the local engine in sync with the store, until cancelled."""
     problem = ""
     while True:
         try:
-            await providers.find_docker(docker_urls)
-            await _follow(providers, store)
+            await providers.discover_local_docker(docker_urls)
+            await _sync_registered(providers, store)
             problem = ""
         except IarnetError as error:
             if error.message != problem:
-                log.warning("providers can't be looked for now", problem=error.message)
+                log.warning("provider sync failed", problem=error.message)
             problem = error.message
-        await asyncio.sleep(_LOOK_S)
+        await asyncio.sleep(_SYNC_INTERVAL_S)
 
 
-async def _follow(providers: ProviderRegistry, store: Store) -> None:
-    registered = {each.id: each for each in await store.providers.registrations()}
+async def _sync_registered(providers: ProviderRegistry, store: Store) -> None:
+    registered = {each.id: each for each in await store.providers.list_registrations()}
     known = {provider.info.id for provider in providers.all() if provider.info.origin != "internal"}
     for id in known - registered.keys():
-        await providers.forget(id)
+        await providers.unregister(id)
     for id in registered.keys() - known:
         await providers.register(registered[id])

@@ -1,4 +1,4 @@
-"""An Envoy elsewhere and what drives it, put together; a module of its own, as `workers.wiring.local_envoy`."""
+"""Wiring of an Envoy on a remote engine and its control plane. Imported lazily, like `local_envoy`."""
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
@@ -7,59 +7,69 @@ from pathlib import Path
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError
 from iarnet.gateway.envoy.config import access_log
-from iarnet.gateway.envoy.config.virtual_hosts import Ports
-from iarnet.gateway.envoy.domains import Names
+from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
+from iarnet.gateway.envoy.domains import DomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
-from iarnet.gateway.envoy.process.admin import Admin
-from iarnet.gateway.envoy.process.paths import place
-from iarnet.gateway.envoy.process.remote import ACCESS_LOG, RemoteEnvoy
+from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, RemoteEnvoy
 from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.providers.docker.gateway_container import Companion
-from iarnet.secrets.base import Secrets
-from iarnet.store.base import Store, Traffic
+from iarnet.providers.docker.gateway_container import GatewayContainer
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Store, TrafficRepository
 
-_END_S = 10.0
+_REMOVE_TIMEOUT_S = 10.0
 
 
-async def started(
-    stack: AsyncExitStack, settings: Settings, store: Store, secrets: Secrets, provider_id: str, companion: Companion
+async def start_remote_gateway(
+    stack: AsyncExitStack,
+    settings: Settings,
+    store: Store,
+    secrets: SecretStore,
+    provider_id: str,
+    container: GatewayContainer,
 ) -> EnvoyGateway:
-    """The one of the last node, when it still runs. It ends with the stack if there is nothing to lead to any more.
+    """Start the gateway container, or adopt the running one, and return its gateway.
 
-    Raises `PrerequisiteMissing`, `ProviderError`, `GatewayUnavailable`.
+    When the stack closes, the container is removed only if it has no services.
+
+    Raises:
+        PrerequisiteMissing: The Envoy binary is missing.
+        ProviderError: The engine cannot run the container.
+        GatewayUnavailable: Envoy does not respond.
     """
-    where = place(settings.data_dir / "gateway" / provider_id)
-    image = await companion.image(Path(local.program(settings.gateway.binary)))
-    share = settings.gateway.access_log
-    envoy = RemoteEnvoy(companion, image, where, concurrency=settings.gateway.threads, access_log=share)
-    await envoy.start(replace=not await store.traffic.services(provider_id=provider_id))
-    stack.push_async_callback(_leave, companion, store.traffic, provider_id)
+    paths = prepare_envoy_paths(settings.data_dir / "gateway" / provider_id)
+    image = await container.ensure_image(Path(local.find_envoy_binary(settings.gateway.binary)))
+    sample_rate = settings.gateway.access_log
+    envoy = RemoteEnvoy(container, image, paths, concurrency=settings.gateway.threads, access_log=sample_rate)
+    await envoy.start(replace=not await store.traffic.list_services(provider_id=provider_id))
+    stack.push_async_callback(_remove_if_unused, container, store.traffic, provider_id)
     stack.push_async_callback(envoy.aclose)
-    admin, ads, address = Admin(where.admin), AdsServer(), settings.docker.publish_address
-    await access_log.set_share(admin, share)
-    ports = Ports(address, settings.gateway.http_port, settings.gateway.https_port, ACCESS_LOG)
+    admin, ads, address = EnvoyAdminClient(paths.admin), AdsServer(), settings.docker.publish_address
+    await access_log.set_sample_rate(admin, sample_rate)
+    ports = IngressConfig(address, settings.gateway.http_port, settings.gateway.https_port, REMOTE_ACCESS_LOG)
     gateway = EnvoyGateway(
         store.traffic,
         provider_id,
         ads,
         admin,
-        Names(store.domains, secrets, ads, ports, home=False),
-        journal=None,
-        access_log=ACCESS_LOG,
+        DomainSync(store.domains, secrets, ads, ports, is_local=False),
+        health_log=None,
+        access_log=REMOTE_ACCESS_LOG,
         publish_address=address,
     )
-    await gateway.start(where.ads)
+    await gateway.start(paths.ads)
     stack.push_async_callback(gateway.aclose)
-    for service in (envoy.drive(), gateway.measure()):
+    for service in (envoy.run_xds_tunnel(), gateway.run_traffic_sampler()):
         stack.callback(asyncio.create_task(service).cancel)
     return gateway
 
 
-async def _leave(companion: Companion, traffic: Traffic, provider_id: str) -> None:
-    """An engine that is out of reach keeps it."""
-    if await traffic.services(provider_id=provider_id):
+async def _remove_if_unused(container: GatewayContainer, traffic: TrafficRepository, provider_id: str) -> None:
+    """Remove the gateway container if it has no services. On an unreachable engine, it stays."""
+    if await traffic.list_services(provider_id=provider_id):
         return
     with suppress(IarnetError, TimeoutError):
-        async with asyncio.timeout(_END_S):
-            await companion.remove()
+        async with asyncio.timeout(_REMOVE_TIMEOUT_S):
+            await container.remove()

@@ -1,129 +1,138 @@
-"""The gateways beside engines elsewhere: one for each that can have one, from its first service on."""
+"""Gateways on remote Docker engines: one per engine that supports it, started with its first service."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from importlib import import_module
 
 import structlog
 
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, SpecMismatch
 from iarnet.gateway.base import Gateway
+from iarnet.gateway.lazy import LazyGateway
 from iarnet.providers.base import ImageSource, Provider
-from iarnet.providers.docker.gateway_container import Base, Companion
+from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
-from workers.wiring.gateways import LateGateway
 
-BASE = Base("debian:bookworm-slim")
-"""Envoy needs its C library, and what joins its sockets with ours its Perl."""
+DEFAULT_GATEWAY_IMAGE = GatewayImage("debian:bookworm-slim")
+"""Envoy needs this image's C library, and the socket relay needs its Perl."""
 
-_END_S = 10.0
+_REMOVE_TIMEOUT_S = 10.0
 
 log = structlog.get_logger()
 
 
-def base(settings: Settings) -> Base:
-    """What they are made from."""
-    wanted = settings.gateway
-    made = Base(wanted.image, whole=True) if wanted.image else BASE
-    return replace(made, retired=not (wanted.enabled and wanted.remote))
+def get_gateway_image(settings: Settings) -> GatewayImage:
+    """Return the configured base image of gateway containers."""
+    config = settings.gateway
+    image = GatewayImage(config.image, has_envoy=True) if config.image else DEFAULT_GATEWAY_IMAGE
+    return replace(image, retired=not (config.enabled and config.remote))
 
 
 @dataclass
-class _Remote:
-    gateway: LateGateway
+class _RemoteGateway:
+    gateway: LazyGateway
     stack: AsyncExitStack
-    companion: Companion
+    container: GatewayContainer
     preparing: asyncio.Task[None]
 
 
-class Remotes:
-    def __init__(self, settings: Settings, store: Store, secrets: Secrets) -> None:
+class RemoteGateways:
+    """Manages the gateways of the remote engines that are attached to this node."""
+
+    def __init__(self, settings: Settings, store: Store, secrets: SecretStore) -> None:
         self._settings = settings
         self._store = store
         self._secrets = secrets
-        self._remotes: dict[str, _Remote] = {}
+        self._remotes: dict[str, _RemoteGateway] = {}
 
-    def gateways(self) -> Mapping[str, Gateway]:
-        """As of now, by provider."""
+    def list_gateways(self) -> Mapping[str, Gateway]:
+        """Return the current gateways by provider ID."""
         return {id: remote.gateway for id, remote in self._remotes.items()}
 
-    async def attach(self, provider: Provider, images: ImageSource, within_s: float) -> None:
-        """Take up what is led there. What it is made from is brought there if need be, within that time or later."""
+    async def attach(self, provider: Provider, images: ImageSource, timeout_s: float) -> None:
+        """Take over a provider's gateway, if it supports one.
+
+        A missing base image is transferred in the background; this call waits up to `timeout_s` seconds for that.
+        """
         id = provider.info.id
-        if not isinstance(provider, DockerProvider) or not (companion := provider.companion):
+        if not isinstance(provider, DockerProvider) or not (container := provider.gateway_container):
             return
-        if companion.retired and not await self._is_led_on(id, companion):
+        if container.retired and not await self._is_still_serving(id, container):
             return
         stack = AsyncExitStack()
-        late = LateGateway(partial(self._start, stack, id, companion), partial(self._is_used, id))
-        preparing = asyncio.create_task(_prepare(provider, companion, images))
-        self._remotes[id] = _Remote(late, stack, companion, preparing)
-        await late.look()
-        await asyncio.wait([preparing], timeout=within_s)
+        lazy = LazyGateway(partial(self._start, stack, id, container), partial(self._is_used, id))
+        preparing = asyncio.create_task(_prepare_image(provider, container, images))
+        self._remotes[id] = _RemoteGateway(lazy, stack, container, preparing)
+        await lazy.start_if_needed()
+        await asyncio.wait([preparing], timeout=timeout_s)
 
     async def remove(self, provider_id: str) -> None:
-        """Nothing of it stays there, unless the engine is out of reach."""
+        """Delete a provider's services, and remove its gateway container if the engine is reachable."""
         traffic = self._store.traffic
-        for app in {service.app for service in await traffic.services(provider_id=provider_id)}:
-            await traffic.serve(app, provider_id, ())
+        for app in {service.app for service in await traffic.list_services(provider_id=provider_id)}:
+            await traffic.set_services(app, provider_id, ())
         if remote := self._remotes.pop(provider_id, None):
             await _close(remote)
             with suppress(IarnetError, TimeoutError):
-                async with asyncio.timeout(_END_S):
-                    await remote.companion.remove()
+                async with asyncio.timeout(_REMOVE_TIMEOUT_S):
+                    await remote.container.remove()
 
-    async def drop(self, provider_id: str) -> None:
-        """Traffic there goes on, and is taken up again by the next `attach`."""
+    async def detach(self, provider_id: str) -> None:
+        """Stop managing a provider's gateway. It keeps serving traffic until the next `attach` takes it over."""
         if remote := self._remotes.pop(provider_id, None):
             await _close(remote)
 
     async def aclose(self) -> None:
-        """Traffic goes on."""
+        """Stop managing all gateways. They keep serving traffic."""
         await asyncio.gather(*map(_close, self._remotes.values()))
 
     async def _is_used(self, provider_id: str) -> bool:
-        return bool(await self._store.traffic.services(provider_id=provider_id))
+        return bool(await self._store.traffic.list_services(provider_id=provider_id))
 
-    async def _is_led_on(self, provider_id: str, companion: Companion) -> bool:
-        """It leads to something, though it is not to lead to more. An engine that is away does not say."""
+    async def _is_still_serving(self, provider_id: str, container: GatewayContainer) -> bool:
+        """Return whether a disabled gateway still serves traffic. Assume so if the engine is unreachable."""
         if not await self._is_used(provider_id):
             return False
         try:
-            return await companion.runs()
+            return await container.is_running()
         except SpecMismatch:
             return False
         except IarnetError:
             return True
 
-    async def _start(self, stack: AsyncExitStack, provider_id: str, companion: Companion) -> Gateway:
-        remote = await asyncio.to_thread(import_module, "workers.wiring.remote_envoy")
-        gateway: Gateway = await remote.started(
-            stack, self._settings, self._store, self._secrets, provider_id, companion
-        )
-        return gateway
+    async def _start(self, stack: AsyncExitStack, provider_id: str, container: GatewayContainer) -> Gateway:
+        start_envoy = await asyncio.to_thread(_import_remote_envoy)
+        return await start_envoy(stack, self._settings, self._store, self._secrets, provider_id, container)
 
 
-async def _prepare(provider: DockerProvider, companion: Companion, images: ImageSource) -> None:
-    if companion.retired:
+def _import_remote_envoy() -> Callable[
+    [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer], Awaitable[Gateway]
+]:
+    from workers.wiring.remote_envoy import start_remote_gateway
+
+    return start_remote_gateway
+
+
+async def _prepare_image(provider: DockerProvider, container: GatewayContainer, images: ImageSource) -> None:
+    if container.retired:
         return
     try:
-        await provider.prepare_companion(images)
+        await provider.ensure_gateway_image(images)
     except IarnetError as error:
         log.warning(
-            "applications there are reached directly",
+            "remote gateway unavailable; apps are published directly",
             provider=provider.info.id,
             problem=error.message,
-            hint=f"{error.hint}; or set gateway.image, or gateway.remote to false",
+            hint=f"{error.hint} Alternatively, set gateway.image, or set gateway.remote to false.".strip(),
         )
 
 
-async def _close(remote: _Remote) -> None:
+async def _close(remote: _RemoteGateway) -> None:
     remote.preparing.cancel()
     await remote.gateway.aclose()
     await remote.stack.aclose()

@@ -1,4 +1,4 @@
-"""Workers of two versions: what the newer one tells, and what is asked for."""
+"""Payload compatibility between workers of different versions."""
 
 from typing import Any
 
@@ -6,13 +6,13 @@ import pytest
 from temporalio.exceptions import ApplicationError
 
 from iarnet.models.activity_io import OperationInput
-from iarnet.models.base import Request
+from iarnet.models.base import WorkflowRequest
 from iarnet.models.workflow_io import ChangeRequest
 from workers.converter import StrictPayloadConverter
-from workers.registry import WORKFLOWS
+from workflows.registry import WORKFLOWS
 
 CONVERTER = StrictPayloadConverter()
-EFFECT: dict[str, Any] = {
+OPERATION: dict[str, Any] = {
     "app": "shop",
     "deployment_id": "d",
     "epoch": 1,
@@ -20,29 +20,31 @@ EFFECT: dict[str, Any] = {
 }
 
 
-class Tomorrow(ChangeRequest):
-    """With an option that there is not yet."""
+class FutureChangeRequest(ChangeRequest):
+    """A request from a future version, with an additional option."""
 
     gently: bool = False
 
 
-def test_what_the_older_one_does_not_know_it_leaves_out() -> None:
-    """Also deep within."""
-    newer = EFFECT | {"urgent": True, "operation": EFFECT["operation"] | {"softly": {"for_s": 3}}}
+def test_ignores_unknown_fields_in_activity_input() -> None:
+    """Unknown nested fields are ignored too."""
+    newer = OPERATION | {"urgent": True, "operation": OPERATION["operation"] | {"softly": {"for_s": 3}}}
     assert CONVERTER.from_payloads(CONVERTER.to_payloads([newer]), [OperationInput]) == [
-        OperationInput.model_validate(EFFECT)
+        OperationInput.model_validate(OPERATION)
     ]
 
 
-def test_what_is_asked_for_is_done_or_refused() -> None:
-    asked = CONVERTER.to_payloads([Tomorrow(app="shop")])
-    assert CONVERTER.from_payloads(asked, [ChangeRequest]) == [ChangeRequest(app="shop")]
+def test_rejects_request_only_if_it_uses_unknown_option() -> None:
+    payloads = CONVERTER.to_payloads([FutureChangeRequest(app="shop")])
+    assert CONVERTER.from_payloads(payloads, [ChangeRequest]) == [ChangeRequest(app="shop")]
     with pytest.raises(ApplicationError, match="gently: Extra inputs are not permitted"):
-        CONVERTER.from_payloads(CONVERTER.to_payloads([Tomorrow(app="shop", gently=True)]), [ChangeRequest])
+        CONVERTER.from_payloads(
+            CONVERTER.to_payloads([FutureChangeRequest(app="shop", gently=True)]), [ChangeRequest]
+        )
 
 
 @pytest.mark.parametrize("workflow", WORKFLOWS, ids=lambda workflow: workflow.__name__)
-def test_what_a_person_starts_is_held_to_the_letter(workflow: Any) -> None:
-    """Watches start themselves, with what they knew before."""
+def test_user_started_workflows_take_strict_requests(workflow: Any) -> None:
+    """Watches are exempt, because they restart themselves with their previous state."""
     [kind] = workflow.run.__annotations__.keys() - {"return"}
-    assert issubclass(workflow.run.__annotations__[kind], Request) != workflow.__name__.endswith("Watch")
+    assert issubclass(workflow.run.__annotations__[kind], WorkflowRequest) != workflow.__name__.endswith("Watch")

@@ -1,4 +1,4 @@
-"""The gateway before it runs, and where none is to run."""
+"""Gateway behavior before Envoy has started, and when it is disabled."""
 
 import asyncio
 from datetime import UTC, datetime
@@ -9,70 +9,77 @@ import pytest
 from iarnet.config.settings import Settings
 from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
 from iarnet.gateway.base import Gateway
+from iarnet.gateway.lazy import LazyGateway
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.stores import new_store
-from workers.wiring.gateways import LateGateway, gateways
+from workers.wiring.gateways import open_node_gateways
 
 
-async def wanted() -> bool:
+async def is_needed() -> bool:
     return True
 
 
-async def test_who_writes_does_not_wait_for_a_start_that_takes_long() -> None:
+async def test_refresh_times_out_during_slow_start() -> None:
     async def never() -> Gateway:
         await asyncio.Event().wait()
         raise AssertionError
 
-    gateway = LateGateway(never, wanted)
-    with pytest.raises(GatewayUnavailable, match="does not start: no answer yet"):
+    gateway = LazyGateway(never, is_needed)
+    with pytest.raises(GatewayUnavailable, match="failed to start: It has not responded yet"):
         await gateway.refresh("shop", 0.01)
-    assert (await gateway.breakers(), await gateway.checks()) == ([], {})
+    assert (await gateway.circuit_breakers(), await gateway.health_check_results()) == ([], {})
     await gateway.aclose()
 
 
-async def test_why_it_does_not_start_is_told() -> None:
+async def test_reports_why_start_failed() -> None:
     async def missing() -> Gateway:
-        raise PrerequisiteMissing("there is no Envoy", where="gateway.binary")
+        raise PrerequisiteMissing("Envoy is not installed", where="gateway.binary")
 
-    gateway = LateGateway(missing, wanted)
-    with pytest.raises(GatewayUnavailable, match="there is no Envoy"):
+    gateway = LazyGateway(missing, is_needed)
+    with pytest.raises(GatewayUnavailable, match="Envoy is not installed"):
         await gateway.refresh("shop", 0.1)
     await gateway.aclose()
 
 
-async def test_nobody_waits_for_what_is_missing() -> None:
-    """Questions say so, too, instead of nothing; and what leads nobody can be removed."""
+async def test_fails_immediately_when_envoy_is_missing() -> None:
+    """Queries raise instead of returning nothing, and removals still succeed."""
 
     async def missing() -> Gateway:
-        raise PrerequisiteMissing("there is no Envoy", hint="Install it.")
+        raise PrerequisiteMissing("Envoy is not installed", hint="Install it.")
 
-    gateway = LateGateway(missing, wanted)
-    places = {"provider_id": "local", "address": "10.0.0.1", "subnet": "10.0.0.0/8"}
+    gateway = LazyGateway(missing, is_needed)
+    location = {"provider_id": "local", "address": "10.0.0.1", "subnet": "10.0.0.0/8"}
     async with asyncio.timeout(5):
-        with pytest.raises(GatewayUnavailable, match="there is no Envoy") as refusal:
-            await gateway.serve("shop", "local", [Service(app="shop", component="web", port=80, **places)])
-        assert refusal.value.hint.startswith("Install it.")
-        for question in (gateway.traffic, gateway.unopened, gateway.unanswered, gateway.checks, gateway.breakers):
-            with pytest.raises(GatewayUnavailable, match="there is no Envoy"):
-                await question()
+        with pytest.raises(GatewayUnavailable, match="Envoy is not installed") as raised:
+            await gateway.serve("shop", "local", [Service(app="shop", component="web", port=80, **location)])
+        assert raised.value.hint.startswith("Install it.")
+        for query in (
+            gateway.traffic_stats,
+            gateway.ingress_bind_errors,
+            gateway.domain_errors,
+            gateway.health_check_results,
+            gateway.circuit_breakers,
+        ):
+            with pytest.raises(GatewayUnavailable, match="Envoy is not installed"):
+                await query()
         await gateway.drain("iarnet-shop-web-r1-0", 10)
         await gateway.serve("shop", "local", ())
     await gateway.aclose()
 
 
-async def test_what_was_served_is_forgotten_where_nothing_serves_it_any_more(tmp_path: Path) -> None:
-    """Also by a gateway that could never start: it is turned off for that."""
+async def test_disabled_gateway_deletes_stored_services(tmp_path: Path) -> None:
+    """This lets a user clean up by disabling a gateway that could never start."""
     settings = Settings.model_validate({"data_dir": tmp_path, "gateway": {"enabled": False}})
     store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
     await store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
-    places = {"address": "10.210.8.1", "subnet": "10.210.8.0/26"}
+    location = {"address": "10.210.8.1", "subnet": "10.210.8.0/26"}
     for provider_id in ("local-docker", "far"):
-        left = Service(app="shop", component="web", port=8080, provider_id=provider_id, **places)
-        await store.traffic.serve("shop", provider_id, [left])
-    async with gateways(settings, store, SealedSecrets(MemoryRows(), b"k" * 32)) as found:
+        left = Service(app="shop", component="web", port=8080, provider_id=provider_id, **location)
+        await store.traffic.set_services("shop", provider_id, [left])
+    async with open_node_gateways(settings, store, EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)) as found:
         for provider_id in ("local-docker", "far"):
             await found.get(provider_id).serve("shop", provider_id, ())
-    assert await store.traffic.services("shop") == []
+    assert await store.traffic.list_services("shop") == []
     await store.aclose()

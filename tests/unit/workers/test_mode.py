@@ -6,7 +6,7 @@ import pytest
 from iarnet.config.sections import DockerSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import PrerequisiteMissing
-from workers.process.mode import detect, is_home, looks_for_docker, settled
+from workers.process.mode import can_own_providers, detect_mode, resolve_mode, uses_local_docker
 
 POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
 
@@ -23,25 +23,25 @@ POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
         ("k8s", {}, False, "k8s"),
     ],
 )
-def test_what_is_set_counts_and_else_what_is_there(
+def test_configured_mode_overrides_detection(
     mode: Any, environ: dict[str, str], service_account: bool, found: str
 ) -> None:
-    assert detect(mode, environ, service_account=service_account) == found
+    assert detect_mode(mode, environ, service_account=service_account) == found
 
 
-def test_a_mode_that_can_not_be_had_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(PrerequisiteMissing, match="no Kubernetes provider") as refused:
-        settled(Settings(data_dir=tmp_path, mode="k8s"), POD)
-    assert refused.value.where == "mode"
-    assert "providers add" in refused.value.hint
+def test_rejects_unsupported_mode(tmp_path: Path) -> None:
+    with pytest.raises(PrerequisiteMissing, match="no Kubernetes provider") as raised:
+        resolve_mode(Settings(data_dir=tmp_path, mode="k8s"), POD)
+    assert raised.value.where == "mode"
+    assert "providers add" in raised.value.hint
 
 
-def test_a_settled_mode_is_never_empty(tmp_path: Path) -> None:
-    assert settled(Settings(data_dir=tmp_path), {}).mode == "standalone"
+def test_resolved_mode_is_never_empty(tmp_path: Path) -> None:
+    assert resolve_mode(Settings(data_dir=tmp_path), {}).mode == "standalone"
 
 
 @pytest.mark.parametrize(
-    ("mode", "host", "looks"),
+    ("mode", "host", "expected"),
     [
         ("standalone", "", True),
         ("standalone", "none", False),
@@ -51,15 +51,13 @@ def test_a_settled_mode_is_never_empty(tmp_path: Path) -> None:
         ("k8s", "tcp://127.0.0.1:2375", True),
     ],
 )
-def test_in_a_cluster_only_an_engine_that_was_named_is_used(
-    tmp_path: Path, mode: Any, host: str, looks: bool
-) -> None:
+def test_cluster_node_uses_docker_only_if_configured(tmp_path: Path, mode: Any, host: str, expected: bool) -> None:
     settings = Settings(data_dir=tmp_path, mode=mode, docker=DockerSettings(host=host))
-    assert looks_for_docker(settings) == looks
+    assert uses_local_docker(settings) == expected
 
 
 @pytest.mark.parametrize(
-    ("given", "home"),
+    ("overrides", "expected"),
     [
         ({}, False),
         ({"node_name": "runner"}, True),
@@ -67,9 +65,9 @@ def test_in_a_cluster_only_an_engine_that_was_named_is_used(
         ({"database_url": "sqlite:////x.db"}, True),
     ],
 )
-def test_what_is_registered_is_at_home_where_the_name_stays(
-    tmp_path: Path, given: dict[str, Any], home: bool
+def test_only_node_with_stable_name_can_own_providers(
+    tmp_path: Path, overrides: dict[str, Any], expected: bool
 ) -> None:
-    """That of a container is its host's, and another one when it is made anew."""
+    """A container's default node name is its host name, which changes when it is re-created."""
     shared = {"database_url": "postgresql://db/iarnet", "docker": DockerSettings(host="none")}
-    assert is_home(Settings(data_dir=tmp_path, mode="standalone", **(shared | given))) == home
+    assert can_own_providers(Settings(data_dir=tmp_path, mode="standalone", **(shared | overrides))) == expected

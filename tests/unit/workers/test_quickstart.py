@@ -1,4 +1,4 @@
-"""`make up` and `make down`, with a program in the place of the node."""
+"""`make up` and `make down`, with a stub in place of the node."""
 
 from pathlib import Path
 from typing import Any
@@ -9,75 +9,79 @@ from workers.process import quickstart
 
 
 @pytest.fixture(autouse=True)
-def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A checkout's `.iarnet`, as versions before this one have left it."""
-    home = tmp_path / ".iarnet"
-    home.mkdir(mode=0o755)
-    for name, path in {"HOME": home, "DATA": home / "data", "LOG": home / "node.log"}.items():
+def state_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An existing, world-readable `.iarnet` directory, as earlier versions left it."""
+    state_dir = tmp_path / ".iarnet"
+    state_dir.mkdir(mode=0o755)
+    for name, path in {
+        "STATE_DIR": state_dir,
+        "DATA_DIR": state_dir / "data",
+        "LOG_FILE": state_dir / "node.log",
+    }.items():
         monkeypatch.setattr(quickstart, name, path)
-    return home
+    return state_dir
 
 
-def test_what_the_node_says_is_for_its_owner_only(
-    home: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_node_log_is_private_and_omits_token(
+    state_dir: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    program = home / "iarnet"
+    program = state_dir / "iarnet"
     program.write_text("#!/bin/sh\necho 'docs?token=hidden'\necho \"logs to $IARNET_LOGGING__OUTPUT\" >&2\n")
     program.chmod(0o700)
-    monkeypatch.setattr(quickstart, "PROGRAM", program)
-    log = home / "node.log"
+    monkeypatch.setattr(quickstart, "IARNET_EXECUTABLE", program)
+    log = state_dir / "node.log"
     log.touch(mode=0o644)
 
     assert quickstart.main(["up"]) == 1
-    assert log.read_text() == f"logs to {log}\n", "there the node rotates it"
+    assert log.read_text() == f"logs to {log}\n", "the node logs to this file, so that it rotates it"
     assert "logs to" in capsys.readouterr().err
-    assert [path.stat().st_mode & 0o777 for path in (home, log)] == [0o700, 0o600]
+    assert [path.stat().st_mode & 0o777 for path in (state_dir, log)] == [0o700, 0o600]
 
 
-class Node:
-    """A node in its stead: the status of its applications, and what was done to them."""
+class FakeNode:
+    """A node stub that tracks application statuses and records the CLI commands."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, **apps: str) -> None:
-        self.apps, self.done, self.refuses = apps, list[tuple[str, ...]](), ""
-        monkeypatch.setattr(quickstart, "_get", self._get)
-        monkeypatch.setattr(quickstart, "_iarnet", self._iarnet)
-        monkeypatch.setattr(quickstart, "_start", lambda: self.done.append(("up",)))
-        monkeypatch.setattr(quickstart, "_answers", lambda: self.done != [])
-        monkeypatch.setattr(quickstart, "_node", lambda: None)
+        self.apps, self.commands, self.failing_app = apps, list[tuple[str, ...]](), ""
+        monkeypatch.setattr(quickstart, "_api_get", self._get)
+        monkeypatch.setattr(quickstart, "_run_cli", self._iarnet)
+        monkeypatch.setattr(quickstart, "_start_node", lambda: self.commands.append(("up",)))
+        monkeypatch.setattr(quickstart, "_is_api_up", lambda: self.commands != [])
+        monkeypatch.setattr(quickstart, "_find_node_process", lambda: None)
 
     def _get(self, _path: str) -> Any:
         return {"apps": [{"name": name, "status": status} for name, status in self.apps.items()]}
 
     def _iarnet(self, verb: str, app: str) -> int:
-        self.done.append((verb, app))
-        if app == self.refuses:
+        self.commands.append((verb, app))
+        if app == self.failing_app:
             return 1
         self.apps[app] = {"cancel": "running", "stop": "stopped"}[verb]
         return 0
 
 
-def test_down_stops_what_a_node_that_has_ended_left(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    node = Node(monkeypatch, shop="running", old="stopped")
+def test_down_stops_apps_of_exited_node(state_dir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    node = FakeNode(monkeypatch, shop="running", old="stopped")
     assert quickstart.main(["down"]) == 0
-    assert node.done == [], "without data there was no node"
-    (home / "data").mkdir()
+    assert node.commands == [], "without a data directory, no node is started"
+    (state_dir / "data").mkdir()
     assert quickstart.main(["down"]) == 0
-    assert node.done == [("up",), ("stop", "shop")]
+    assert node.commands == [("up",), ("stop", "shop")]
 
 
-def test_down_cancels_a_change_that_would_keep_it_from_stopping(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (home / "data").mkdir()
-    node = Node(monkeypatch, shop="deploying")
+def test_down_cancels_running_deployment_first(state_dir: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (state_dir / "data").mkdir()
+    node = FakeNode(monkeypatch, shop="deploying")
     assert quickstart.main(["down"]) == 0
-    assert node.done[1:] == [("cancel", "shop"), ("stop", "shop")]
+    assert node.commands[1:] == [("cancel", "shop"), ("stop", "shop")]
 
 
-def test_down_fails_when_something_is_not_stopped(
-    home: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_down_fails_if_an_app_does_not_stop(
+    state_dir: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (home / "data").mkdir()
-    node = Node(monkeypatch, shop="running", mail="running")
-    node.refuses = "shop"
+    (state_dir / "data").mkdir()
+    node = FakeNode(monkeypatch, shop="running", mail="running")
+    node.failing_app = "shop"
     assert quickstart.main(["down"]) == 1
     assert node.apps == {"shop": "running", "mail": "stopped"}
-    assert "but shop may run" in capsys.readouterr().out
+    assert "but shop may still be running" in capsys.readouterr().out

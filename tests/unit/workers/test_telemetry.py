@@ -1,21 +1,21 @@
-"""Traces that nobody takes."""
+"""Trace export to an unresponsive collector."""
 
 import asyncio
 import socket
 
 from iarnet.observability import tracing
-from workers.process.telemetry import tracing_to
+from workers.process.telemetry import export_traces
 
-# A request to a collector is given up after ten.
-SOON_S = 8.0
+# Below the exporter's request timeout of 10 s.
+SHUTDOWN_TIMEOUT_S = 8.0
 
 
-async def test_a_collector_that_does_not_answer_holds_up_nothing() -> None:
+async def test_unresponsive_collector_does_not_block_shutdown() -> None:
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         silent.listen()
-        async with asyncio.timeout(SOON_S):
-            async with tracing_to(f"http://127.0.0.1:{silent.getsockname()[1]}", "here"):
-                with tracing.request("POST", "/api/v1/apps", {}):
-                    assert len(tracing.trace_id()) == 32
-    assert tracing.trace_id() == ""
+        async with asyncio.timeout(SHUTDOWN_TIMEOUT_S):
+            async with export_traces(f"http://127.0.0.1:{silent.getsockname()[1]}", "here"):
+                with tracing.start_request_span("POST", "/api/v1/apps", {}):
+                    assert len(tracing.get_trace_id()) == 32
+    assert tracing.get_trace_id() == ""

@@ -1,0 +1,31 @@
+"""The API's listening socket and documentation URL."""
+
+import asyncio
+import socket
+import sys
+
+import pytest
+
+from iarnet.config.sections import SocketAddress
+from workers.process.http_server import _bind_socket, format_docs_url
+
+
+async def test_connections_have_tcp_nodelay() -> None:
+    nodelay: asyncio.Future[int] = asyncio.get_running_loop().create_future()
+
+    def accepted(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        nodelay.set_result(writer.get_extra_info("socket").getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY))
+        writer.close()
+
+    listener = _bind_socket(SocketAddress(host="127.0.0.1", port=0))
+    async with await asyncio.start_server(accepted, sock=listener):
+        with socket.create_connection(listener.getsockname()):
+            assert await nodelay
+
+
+@pytest.mark.parametrize(("terminal", "expected"), [(True, "http://here/docs?token=t"), (False, "http://here/docs")])
+def test_docs_url_includes_token_only_on_terminal(
+    monkeypatch: pytest.MonkeyPatch, terminal: bool, expected: str
+) -> None:
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
+    assert format_docs_url("http://here", "t") == expected
