@@ -1,82 +1,100 @@
-"""The HTTP API of a node."""
+"""FastAPI application factory for a node's HTTP API."""
 
 import asyncio
 from typing import Any
 
-from fastapi import FastAPI
+from fastapi import APIRouter, FastAPI
 from fastapi.openapi.utils import get_openapi
+from fastapi.routing import APIRoute
 from starlette.middleware import Middleware
 
 from api import errors
-from api.context import Services
-from api.middleware.auth import Gate
-from api.middleware.request_log import BodyLimit, Story
+from api.context import ApiContext
+from api.middleware.auth import AuthMiddleware
+from api.middleware.body_limit import BodyLimitMiddleware
+from api.middleware.request_log import RequestLogMiddleware
 from api.openapi import swagger_ui
-from api.openapi.schema import precise
+from api.openapi.schema import tighten_openapi
 from api.routes import (
     app_analysis,
     apps,
     ca,
     changes,
-    communication,
     deployments,
     domains,
+    endpoints,
     events,
     exec,
     health,
     logs,
     metrics,
     node,
+    overrides,
     providers,
     reconciliation,
     replay,
     repository_analysis,
     runs,
     secrets,
-    settings,
+    traffic_routes,
 )
 from api.routes.compat import application, resource
 
 DESCRIPTION = """
-A Git URL goes in; a running application comes out.
+IARNet deploys applications from Git repositories.
 
-Every change is a workflow: starting one answers **202** with its workflow ID, its run ID and a link (`follow`) to
-its progress, and refusals are `application/problem+json` with a stable `code` and a `hint`. The routes under
-`/api/v1` use the units that their field names say; those tagged *documented* use cores, MiB and GiB.
+Every change runs as a workflow. Starting one returns **202** with the workflow ID, the run ID and a link (`follow`)
+to its progress. Errors are `application/problem+json` with a stable `code` and a `hint`. Under `/api/v1`, field names
+state their units; routes tagged *compat* use cores, MiB and GiB.
 """
 TAGS = [
-    {"name": "applications", "description": "What is imported, what it consists of, where it answers"},
-    {"name": "analysis", "description": "From a repository to components"},
-    {"name": "changes", "description": "Deploy, stop, scale, go back"},
-    {"name": "deployments", "description": "What was done"},
-    {"name": "runs", "description": "Following and replaying workflows"},
-    {"name": "logs", "description": "What instances and builds print, and why things are where they are"},
-    {"name": "events", "description": "The story of an application"},
-    {"name": "settings", "description": "Changes without a commit"},
-    {"name": "secrets", "description": "Sealed values"},
-    {"name": "communication", "description": "Who takes requests, which requests go where, under which names"},
-    {"name": "providers", "description": "Where things run"},
-    {"name": "node", "description": "This node"},
-    {"name": "documented", "description": "The routes of the requirement document, as written there"},
+    {"name": "applications", "description": "Applications, their components and their addresses"},
+    {"name": "analysis", "description": "Repository import and component detection"},
+    {"name": "changes", "description": "Deploy, stop, scale, retry and roll back"},
+    {"name": "deployments", "description": "Deployment history, revisions and instances"},
+    {"name": "runs", "description": "Workflow progress and replay"},
+    {"name": "logs", "description": "Instance logs, build logs, exec and placement decisions"},
+    {"name": "events", "description": "Application event log"},
+    {"name": "settings", "description": "Overrides that apply without a commit"},
+    {"name": "secrets", "description": "Encrypted, write-only secrets"},
+    {"name": "communication", "description": "Gateway endpoints, routes and domains"},
+    {"name": "providers", "description": "Providers that run instances"},
+    {"name": "node", "description": "Node identity, health and metrics"},
+    {"name": "compat", "description": "Unversioned compatibility API"},
 ]
+
+
+def _create_compat_alias(router: APIRouter) -> APIRouter:
+    """Return a router that serves the same routes without the `/api/v1` prefix, under distinct operation IDs."""
+    alias = APIRouter(tags=["compat"])
+    for route in router.routes:
+        assert isinstance(route, APIRoute)
+        assert route.operation_id
+        alias.add_api_route(
+            route.path.removeprefix("/api/v1"),
+            route.endpoint,
+            methods=sorted(route.methods or ()),
+            operation_id=f"compat{route.operation_id[0].upper()}{route.operation_id[1:]}",
+            summary=route.summary,
+            status_code=route.status_code,
+            responses=route.responses,
+        )
+    return alias
+
+
+_GATEWAY_ROUTERS = (endpoints.router, traffic_routes.router, domains.router)
 ROUTERS = (
     *(health.router, metrics.router, resource.router, application.router),
-    *(communication.documented, domains.documented),
-    *(
-        node.router,
-        apps.router,
-        app_analysis.router,
-        repository_analysis.router,
-        changes.router,
-        deployments.router,
-        runs.router,
-    ),
-    *(events.router, logs.router, exec.router, settings.router, communication.router, domains.router),
+    *map(_create_compat_alias, _GATEWAY_ROUTERS),
+    *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
+    *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router),
+    *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, replay.router),
 )
 
 
-def create_app(services: Services) -> FastAPI:
+def create_app(context: ApiContext) -> FastAPI:
+    """Create the FastAPI application with all routes, middleware and error handlers."""
     app = FastAPI(
         title="IARNet",
         description=DESCRIPTION,
@@ -86,24 +104,24 @@ def create_app(services: Services) -> FastAPI:
         redoc_url=None,
         redirect_slashes=False,
         middleware=[
-            Middleware(Story),
-            Middleware(Gate, token=services.token, allowed_hosts=services.allowed_hosts),
-            Middleware(BodyLimit),
+            Middleware(RequestLogMiddleware),
+            Middleware(AuthMiddleware, token=context.token, allowed_hosts=context.allowed_hosts),
+            Middleware(BodyLimitMiddleware),
         ],
     )
-    app.state.services = services
-    app.state.turn = asyncio.Lock()
-    errors.install(app)
-    swagger_ui.install(app)
+    app.state.context = context
+    app.state.write_lock = asyncio.Lock()
+    errors.install_error_handlers(app)
+    swagger_ui.install_swagger_ui(app)
     for router in ROUTERS:
-        # As they are: `include_router` would make each of them anew, which takes longer than the rest of a start.
+        # `include_router` would rebuild every route, which takes longer than the rest of startup.
         app.router.routes.extend(router.routes)
-    app.openapi = lambda: _openapi(app)  # type: ignore[method-assign]
+    app.openapi = lambda: _build_openapi(app)  # type: ignore[method-assign]
     return app
 
 
-def _openapi(app: FastAPI) -> dict[str, Any]:
-    """FastAPI's own, with our problem shape and the token that every route but one wants."""
+def _build_openapi(app: FastAPI) -> dict[str, Any]:
+    """Return the OpenAPI schema, extended with the error model and bearer authentication."""
     if app.openapi_schema is None:
         schema = get_openapi(
             title=app.title,
@@ -113,9 +131,9 @@ def _openapi(app: FastAPI) -> dict[str, Any]:
             routes=app.routes,
         )
         parts = schema["components"]
-        parts["schemas"] |= {"Problem": errors.Problem.model_json_schema()}
+        parts["schemas"] |= {"ProblemDetails": errors.ProblemDetails.model_json_schema()}
         parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
         schema["security"] = [{"token": []}]
         schema["paths"]["/api/health"]["get"]["security"] = []
-        app.openapi_schema = precise(schema)
+        app.openapi_schema = tighten_openapi(schema)
     return app.openapi_schema

@@ -1,4 +1,7 @@
-"""What the API is given by the process that it runs in. Without FastAPI: that process makes it before it serves."""
+"""Dependencies that the host process injects into the API.
+
+This module does not import FastAPI, because the process builds the context before it loads the web server.
+"""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -12,24 +15,29 @@ from iarnet.models.provider import ProviderHealth, ProviderRegistration
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.providers.base import Providers
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
 
 @dataclass(frozen=True, kw_only=True)
-class Services:
-    """`temporal_ui` is the base address of the Temporal web UI, or empty. `allowed_hosts` are the names, besides
-    those of the loopback, under which clients may address this node (the host it listens on among them).
-    `analyze` says what is in a repository that is not imported.
-    `replay` takes a workflow ID and a run ID (None: the newest run). `gateway` is None where nothing leads traffic;
-    it answers names at `http_port` and `https_port`. `authority` gives the certificate of the one that signs our own,
-    PEM.
+class ApiContext:
+    """Dependencies and node settings that are available to every route.
+
+    Attributes:
+        replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
+        analyze: Analyzes a repository without importing it.
+        gateway: None if the gateway is disabled.
+        http_port: Port on which the gateway serves domains over HTTP.
+        https_port: Port on which the gateway serves domains over HTTPS.
+        authority: Returns the internal CA's certificate as PEM.
+        temporal_ui: Base URL of the Temporal web UI, or empty.
+        allowed_hosts: Accepted `Host` names besides loopback, including the listen host.
     """
 
     store: Store
     temporal: Client
     providers: Providers
-    secrets: Secrets
+    secrets: SecretStore
     token: str = field(repr=False)
     node: str
     owner: str

@@ -1,4 +1,4 @@
-"""What the routes get from the process that they run in. All are coroutines: FastAPI hands any other to a thread."""
+"""FastAPI dependencies. All are coroutines, because FastAPI runs synchronous dependencies in a thread."""
 
 from collections.abc import AsyncIterator
 from typing import Annotated
@@ -6,40 +6,43 @@ from typing import Annotated
 from fastapi import Depends, Request
 from starlette.requests import HTTPConnection
 
-from api.context import Services
-from api.runs.starter import Starter
-from api.runs.status import Runs
+from api.context import ApiContext
+from api.runs.starter import WorkflowStarter
+from api.runs.status import RunMonitor
 
 
-async def services(connection: HTTPConnection) -> Services:
-    found: Services = connection.app.state.services
-    return found
+async def get_api_context(connection: HTTPConnection) -> ApiContext:
+    """Return the application's API context."""
+    context: ApiContext = connection.app.state.context
+    return context
 
 
-Given = Annotated[Services, Depends(services)]
+ContextDep = Annotated[ApiContext, Depends(get_api_context)]
 
 
-async def starter(given: Given) -> Starter:
-    return Starter(
-        client=given.temporal,
-        facts=given.store.facts,
-        task_queue=given.task_queue,
-        namespace=given.namespace,
-        node=given.node,
-        ui=given.temporal_ui,
+async def get_workflow_starter(context: ContextDep) -> WorkflowStarter:
+    """Return a workflow starter for this node."""
+    return WorkflowStarter(
+        client=context.temporal,
+        deployments=context.store.deployments,
+        task_queue=context.task_queue,
+        namespace=context.namespace,
+        node=context.node,
+        ui=context.temporal_ui,
     )
 
 
-async def runs(given: Given) -> Runs:
-    return Runs(client=given.temporal, store=given.store)
+async def get_run_monitor(context: ContextDep) -> RunMonitor:
+    """Return a monitor for workflow runs."""
+    return RunMonitor(client=context.temporal, store=context.store)
 
 
-async def turn(request: Request) -> AsyncIterator[None]:
-    """For writes that are checked against what the last one left: they go one after the other."""
-    async with request.app.state.turn:
+async def hold_write_lock(request: Request) -> AsyncIterator[None]:
+    """Serialize writes that are validated against the result of the previous write."""
+    async with request.app.state.write_lock:
         yield
 
 
-Start = Annotated[Starter, Depends(starter)]
-Watch = Annotated[Runs, Depends(runs)]
-Turn = Annotated[None, Depends(turn, scope="function")]
+StarterDep = Annotated[WorkflowStarter, Depends(get_workflow_starter)]
+RunsDep = Annotated[RunMonitor, Depends(get_run_monitor)]
+WriteLockDep = Annotated[None, Depends(hold_write_lock, scope="function")]

@@ -1,8 +1,9 @@
-"""Every refusal as problem+json (RFC 9457), from one place."""
+"""Conversion of all errors to `application/problem+json` responses (RFC 9457)."""
 
 import re
 import secrets
 import traceback
+from difflib import get_close_matches
 from typing import Any
 
 import structlog
@@ -21,7 +22,7 @@ from temporalio.exceptions import (
 )
 from temporalio.service import RPCError, RPCStatusCode
 
-from api.schemas.requests import SecretName, SettingKey
+from api.schemas.requests import OverrideKey, SecretName
 from iarnet.errors import (
     Cancelled,
     Forbidden,
@@ -32,14 +33,14 @@ from iarnet.errors import (
     PayloadTooLarge,
     PrerequisiteMissing,
     Unauthorized,
-    error_from,
+    error_from_details,
 )
 from iarnet.models.base import ComponentName, Value
 
 log = structlog.get_logger("api")
 
-NEVER_CONNECTED = "Failed client connect"
-SILENT = {
+_CONNECT_ERROR_PREFIX = "Failed client connect"
+_UNAVAILABLE_STATUSES = {
     RPCStatusCode.UNAVAILABLE,
     RPCStatusCode.DEADLINE_EXCEEDED,
     RPCStatusCode.CANCELLED,
@@ -55,21 +56,21 @@ def _pattern(form: Any) -> str:
     return str(form.__metadata__[0].pattern)
 
 
-_FORMS = {
-    _pattern(ComponentName): "a name of small letters, digits and dashes, such as web",
-    _pattern(SettingKey): "COMPONENT.env.NAME or a field such as web.replicas",
-    _pattern(SecretName): "the name of a secret, such as shop/api-key",
+_PATTERN_DESCRIPTIONS = {
+    _pattern(ComponentName): "a name of lowercase letters, digits and dashes, such as web",
+    _pattern(OverrideKey): "COMPONENT.env.NAME or a field such as web.replicas",
+    _pattern(SecretName): "a secret name, such as shop/api-key",
 }
-"""What people read in the place of a regular expression."""
+"""Descriptions that replace regular expressions in validation errors."""
 
 
-class Problem(Value):
-    """`code` is stable; `where` names the thing concerned; `log` holds the last lines of what failed."""
+class ProblemDetails(Value):
+    """Error response. `code` is stable, `where` names the affected object, `log` is the log tail of a failure."""
 
     type: str = Field(examples=["urn:iarnet:error:NotFound"])
     title: str = Field(examples=["Not Found"])
     status: int = Field(examples=[404])
-    detail: str = Field(examples=["there is no application 'shop'"])
+    detail: str = Field(examples=["Application 'shop' not found."])
     code: str = Field(examples=["NotFound"])
     hint: str = ""
     where: str = ""
@@ -78,24 +79,27 @@ class Problem(Value):
 
 
 class Incident(IarnetError):
-    """Something that nobody foresaw. `where` is the number under which the log has the whole story."""
+    """An unexpected internal error. `where` is the incident ID under which the node logged the traceback."""
 
 
 class MethodNotAllowed(IarnetError):
+    """The path exists but does not support the HTTP method."""
+
     status = 405
 
 
-def refusals(*kinds: type[IarnetError]) -> dict[int | str, dict[str, Any]]:
-    """The OpenAPI responses of a route that may answer with these, besides those that any route may."""
-    everywhere: list[type[IarnetError]] = [InvalidInput, Unauthorized, Forbidden, PayloadTooLarge, Incident]
+def error_responses(*kinds: type[IarnetError]) -> dict[int | str, dict[str, Any]]:
+    """Return a route's OpenAPI error responses: `kinds` plus the errors that every route can return."""
+    common: list[type[IarnetError]] = [InvalidInput, Unauthorized, Forbidden, PayloadTooLarge, Incident]
     by_status: dict[int, list[type[IarnetError]]] = {422: []}
-    for kind in (*everywhere, *kinds):
+    for kind in (*common, *kinds):
         by_status.setdefault(kind.status, []).append(kind)
-    return {status: _documented(those) for status, those in by_status.items()}
+    return {status: _openapi_response(group) for status, group in by_status.items()}
 
 
-def shape_of(error: IarnetError) -> Problem:
-    return Problem(
+def to_problem_details(error: IarnetError) -> ProblemDetails:
+    """Convert an error to a problem document."""
+    return ProblemDetails(
         type=f"urn:iarnet:error:{error.code}",
         title=_title(error.code),
         status=error.status,
@@ -108,122 +112,142 @@ def shape_of(error: IarnetError) -> Problem:
     )
 
 
-def answer(error: IarnetError, headers: dict[str, str] | None = None) -> JSONResponse:
-    shape = shape_of(error)
-    extra = {"WWW-Authenticate": "Bearer"} if shape.status == 401 else {}
+def problem_response(error: IarnetError, headers: dict[str, str] | None = None) -> JSONResponse:
+    """Build the problem+json response for an error."""
+    problem = to_problem_details(error)
+    extra = {"WWW-Authenticate": "Bearer"} if problem.status == 401 else {}
     all_headers = {**(headers or {}), **extra}
-    content = shape.model_dump(mode="json")
-    return JSONResponse(content, shape.status, media_type="application/problem+json", headers=all_headers)
+    content = problem.model_dump(mode="json")
+    return JSONResponse(content, problem.status, media_type="application/problem+json", headers=all_headers)
 
 
-def incident(error: BaseException) -> Incident:
-    """Logs it whole, without the values of variables (they may be secrets); tells the client only its number."""
-    number = secrets.token_hex(4)
-    log.error("incident", incident=number, trace="".join(traceback.format_exception(error)))
-    hint = f"the node's log has the details: look for incident {number}"
-    return Incident("something went wrong that should not have", where=number, hint=hint)
+def log_incident(error: BaseException) -> Incident:
+    """Log an unexpected error and return an `Incident` that reveals only its ID.
+
+    The traceback is logged without local variables, which may hold secrets.
+    """
+    incident_id = secrets.token_hex(4)
+    log.error("incident", incident=incident_id, trace="".join(traceback.format_exception(error)))
+    hint = f"Search the node's log for incident {incident_id}."
+    return Incident("Internal error.", where=incident_id, hint=hint)
 
 
-def understood(error: BaseException) -> IarnetError:
-    """The error of ours that a failure of Temporal, or of a workflow, stands for."""
+def to_iarnet_error(error: BaseException) -> IarnetError:
+    """Convert a Temporal or workflow failure to an `IarnetError`. Unknown errors become incidents."""
     if isinstance(error, IarnetError):
         return error
     if isinstance(error, RPCError):
-        return _from_rpc(error)
-    if isinstance(error, RuntimeError) and str(error).startswith(NEVER_CONNECTED):
-        return _silent(str(error))
+        return _from_rpc_error(error)
+    if isinstance(error, RuntimeError) and str(error).startswith(_CONNECT_ERROR_PREFIX):
+        return _temporal_unreachable(str(error))
     if isinstance(error, ApplicationError) and error.details and isinstance(error.details[0], dict):
-        return error_from(error.details[0])
+        return error_from_details(error.details[0])
     if error.__cause__ is not None:
-        return understood(error.__cause__)
+        return to_iarnet_error(error.__cause__)
     if isinstance(error, CancelledError | TerminatedError):
-        return Cancelled("the run was cancelled", hint="start it again")
+        return Cancelled("The run was cancelled.", hint="Start it again.")
     if isinstance(error, TimeoutError):
-        return NodeUnreachable("the run ran out of time", hint="look at it in the Temporal web UI; then try again")
+        return NodeUnreachable("The run timed out.", hint="Inspect it in the Temporal web UI, then retry.")
     if isinstance(error, ApplicationError):
-        return error_from({"code": error.type, "message": error.message})
-    return incident(error)
+        return error_from_details({"code": error.type, "message": error.message})
+    return log_incident(error)
 
 
-def install(app: FastAPI) -> None:
-    app.add_exception_handler(IarnetError, _on_ours)
-    app.add_exception_handler(RequestValidationError, _on_invalid)
-    app.add_exception_handler(HTTPException, _on_http)
+def install_error_handlers(app: FastAPI) -> None:
+    """Register the exception handlers on `app`."""
+    app.add_exception_handler(IarnetError, _handle_iarnet_error)
+    app.add_exception_handler(RequestValidationError, _handle_validation_error)
+    app.add_exception_handler(HTTPException, _handle_http_error)
     for kind in (RPCError, RuntimeError, ApplicationError, WorkflowFailureError, WorkflowUpdateFailedError):
-        app.add_exception_handler(kind, _on_temporal)
+        app.add_exception_handler(kind, _handle_temporal_error)
 
 
-async def _on_ours(request: Request, error: Exception) -> JSONResponse:
+async def _handle_iarnet_error(request: Request, error: Exception) -> JSONResponse:
     assert isinstance(error, IarnetError)
-    return answer(error)
+    if isinstance(error, NotFound) and error.where == request.path_params.get("app"):
+        error.hint = await _suggest_app(request, error.where) or error.hint
+    return problem_response(error)
 
 
-async def _on_temporal(request: Request, error: Exception) -> JSONResponse:
-    return answer(understood(error))
+async def _suggest_app(request: Request, name: str) -> str:
+    """Return a hint with the closest application name, or "" if `name` exists or nothing is close."""
+    names = [app.name for app in await request.app.state.context.store.apps.list()]
+    closest = [] if name in names else get_close_matches(name, names, n=1)
+    return f"Did you mean {closest[0]!r}?" if closest else ""
 
 
-async def _on_invalid(request: Request, error: Exception) -> JSONResponse:
-    """Says which field and what is wrong with it; never repeats what was sent, which may be a secret."""
+async def _handle_temporal_error(request: Request, error: Exception) -> JSONResponse:
+    return problem_response(to_iarnet_error(error))
+
+
+async def _handle_validation_error(request: Request, error: Exception) -> JSONResponse:
+    """Report the first invalid field without echoing its value, which may be a secret."""
     assert isinstance(error, RequestValidationError)
     first = error.errors()[0]
     where = ".".join(_printable(part) for part in first["loc"] if part != "[key]")
     rest = len(error.errors()) - 1
-    form = _FORMS.get(first.get("ctx", {}).get("pattern"))
+    form = _PATTERN_DESCRIPTIONS.get(first.get("ctx", {}).get("pattern"))
     what = f"must be {form}" if form else _printable(first["msg"])
-    message = f"{where}: {what}" + (f" (and {rest} more)" if rest else "")
-    return answer(InvalidInput(message, where=where, hint="the documentation at /docs shows what is expected"))
+    message = f"{where}: {what}" + (f" (and {rest} more)." if rest else ".")
+    return problem_response(InvalidInput(message, where=where, hint="See /docs for the request schema."))
 
 
-async def _on_http(request: Request, error: Exception) -> JSONResponse:
+async def _handle_http_error(request: Request, error: Exception) -> JSONResponse:
     assert isinstance(error, HTTPException)
     path = _printable(request.url.path)
     if error.status_code == 404:
-        return answer(NotFound(f"nothing answers at {path}", hint="the documentation at /docs lists what does"))
+        return problem_response(NotFound(f"Path {path} not found.", hint="See /docs for the available paths."))
     if error.status_code == 405:
-        refusal = MethodNotAllowed(f"{path} does not take {request.method}", hint="see the documentation at /docs")
-        return answer(refusal, {"Allow": ", ".join(_methods(request))})
+        not_allowed = MethodNotAllowed(
+            f"Method {request.method} is not allowed on {path}.", hint="See /docs for the allowed methods."
+        )
+        return problem_response(not_allowed, {"Allow": ", ".join(_allowed_methods(request))})
     if error.status_code == 413:
-        return answer(PayloadTooLarge(str(error.detail), hint="send less"))
-    return answer(InvalidInput(str(error.detail)) if error.status_code < 500 else incident(error))
+        return problem_response(PayloadTooLarge(str(error.detail), hint="Send a smaller request body."))
+    return problem_response(InvalidInput(str(error.detail)) if error.status_code < 500 else log_incident(error))
 
 
-def _methods(request: Request) -> list[str]:
-    """What the path takes, of all routes there. What comes with the refusal are the methods of one of them."""
+def _allowed_methods(request: Request) -> list[str]:
+    """Return the methods of all routes that match the path. Starlette reports those of only one route."""
 
-    def taken(method: str) -> bool:
+    def is_allowed(method: str) -> bool:
         scope = {**request.scope, "method": method}
         return any(route.matches(scope)[0] is Match.FULL for route in request.app.routes)
 
-    return [method for method in ("DELETE", "GET", "HEAD", "PATCH", "POST", "PUT") if taken(method)]
+    return [method for method in ("DELETE", "GET", "HEAD", "PATCH", "POST", "PUT") if is_allowed(method)]
 
 
-def _from_rpc(error: RPCError) -> IarnetError:
-    # As it starts, or finds its disk slow, it does not know its own namespace for a while.
-    if error.status in SILENT or _NO_NAMESPACE.match(error.message):
-        return _silent(error.message)
+def _from_rpc_error(error: RPCError) -> IarnetError:
+    # Temporal briefly reports its own namespace as missing during startup or when its disk is slow.
+    if error.status in _UNAVAILABLE_STATUSES or _NO_NAMESPACE.match(error.message):
+        return _temporal_unreachable(error.message)
     if error.status == RPCStatusCode.NOT_FOUND:
-        return NotFound(f"Temporal has no such run: {error.message}", hint="finished runs are kept for 30 days")
+        return NotFound(f"Run not found in Temporal: {error.message}", hint="Finished runs are retained for 30 days.")
     if "search attribute" in error.message.lower():
-        hint = "register the IarnetApp, IarnetCause and IarnetNode search attributes (type Keyword) in the namespace"
-        return PrerequisiteMissing(f"Temporal refuses: {error.message}", where="temporal", hint=hint)
-    return incident(error)
+        hint = "Register the IarnetApp, IarnetCause and IarnetNode search attributes (type Keyword) in the namespace."
+        return PrerequisiteMissing(f"Temporal rejected the request: {error.message}", where="temporal", hint=hint)
+    return log_incident(error)
 
 
-def _silent(message: str) -> PrerequisiteMissing:
-    hint = "run `iarnet doctor`, and try again once it is back"
-    return PrerequisiteMissing(f"Temporal does not answer: {message}", where="temporal", hint=hint)
+def _temporal_unreachable(message: str) -> PrerequisiteMissing:
+    hint = "Run `iarnet doctor`, and retry when Temporal is available."
+    return PrerequisiteMissing(f"Temporal is unreachable: {message}", where="temporal", hint=hint)
 
 
-def _documented(kinds: list[type[IarnetError]]) -> dict[str, Any]:
+def _openapi_response(kinds: list[type[IarnetError]]) -> dict[str, Any]:
     codes = sorted({kind.__name__ for kind in kinds}) or ["BadRequest"]
-    content: dict[str, Any] = {"application/problem+json": {"schema": {"$ref": "#/components/schemas/Problem"}}}
+    content: dict[str, Any] = {
+        "application/problem+json": {"schema": {"$ref": "#/components/schemas/ProblemDetails"}}
+    }
     if kinds:
         content["application/problem+json"]["examples"] = {kind.__name__: {"value": _example(kind)} for kind in kinds}
-    return {"description": "Refused: " + ", ".join(codes), "content": content}
+    return {"description": "Errors: " + ", ".join(codes), "content": content}
 
 
 def _example(kind: type[IarnetError]) -> dict[str, Any]:
-    return shape_of(kind("what was wrong", where="what is concerned", hint="what to do next")).model_dump(mode="json")
+    return to_problem_details(
+        kind("Description of the error.", where="affected object", hint="Suggested fix.")
+    ).model_dump(mode="json")
 
 
 def _title(code: str) -> str:

@@ -1,8 +1,8 @@
-"""Who may speak to the node: whoever has its token, under a name that is the node's own (DESIGN §11).
+"""Bearer token authentication, with `Host` and `Origin` checks.
 
-The names are checked so that a web page elsewhere can't reach the node through the browser of somebody who may
-(DNS rebinding, cross-site requests). The documentation's cookie opens the documentation and nothing else: browsers
-send the cookies of a host to every port of it, so deployed applications see it.
+The checks stop a foreign web page from reaching the node through an authorized user's browser (DNS rebinding,
+cross-site requests). The documentation cookie grants access to the documentation only: browsers send a host's cookies
+to all of its ports, so deployed applications can read it.
 """
 
 import hmac
@@ -15,74 +15,77 @@ from starlette.datastructures import MutableHeaders
 from starlette.requests import HTTPConnection
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from api.errors import answer
-from api.middleware.login_page import page_for
+from api.errors import problem_response
+from api.middleware.login_page import login_page_response
 from iarnet.errors import Forbidden, IarnetError, Unauthorized
 
-OPEN = "/api/health"
-COOKIE = "iarnet_docs"
+_HEALTH_PATH = "/api/health"
+DOCS_COOKIE = "iarnet_docs"
 DEFAULT_PORTS = {"http": "80", "https": "443"}
 
 
 @dataclass(frozen=True)
-class Gate:
-    """ASGI middleware: answers 403 or 401 itself, lets the rest through."""
+class AuthMiddleware:
+    """ASGI middleware that rejects foreign hosts and origins with 403, and invalid tokens with 401."""
 
     app: ASGIApp
     token: str = field(repr=False)
     allowed_hosts: tuple[str, ...] = ()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] not in ("http", "websocket") or scope["path"] == OPEN:
+        """Authenticate an HTTP or WebSocket request, then pass it on."""
+        if scope["type"] not in ("http", "websocket") or scope["path"] == _HEALTH_PATH:
             return await self.app(scope, receive, send)
         request = HTTPConnection(scope)
-        refusal = self._refusal(request)
-        if refusal is None:
-            return await self.app(scope, receive, self._remembering(request, send))
+        error = self._authenticate(request)
+        if error is None:
+            return await self.app(scope, receive, self._with_docs_cookie(request, send))
         if scope["type"] == "websocket":
-            return await send({"type": "websocket.close", "code": 1008, "reason": refusal.code})
-        page = page_for(request) if isinstance(refusal, Unauthorized) else None
-        return await (page or answer(refusal))(scope, receive, send)
+            return await send({"type": "websocket.close", "code": 1008, "reason": error.code})
+        page = login_page_response(request) if isinstance(error, Unauthorized) else None
+        return await (page or problem_response(error))(scope, receive, send)
 
-    def _refusal(self, request: HTTPConnection) -> IarnetError | None:
+    def _authenticate(self, request: HTTPConnection) -> IarnetError | None:
         host = request.headers.get("host", "")
-        if not self._is_ours(host):
-            hint = "use the address that `iarnet up` prints, or add the name to `allowed_hosts`"
-            return Forbidden("this node does not answer under that name", where="Host", hint=hint)
+        if not self._is_allowed_host(host):
+            hint = "Use the address that `iarnet up` prints, or add the hostname to `allowed_hosts`."
+            return Forbidden("The Host header is not allowed.", where="Host", hint=hint)
         origin = request.headers.get("origin")
-        if origin is not None and not _same(origin, host):
-            hint = "only pages of this node may call it from a browser"
-            return Forbidden("a request from a foreign page", where="Origin", hint=hint)
-        if not self._knows_token(request):
-            hint = "send `Authorization: Bearer TOKEN`; the token is in the file `token` of the data directory"
-            return Unauthorized("no valid token", where="Authorization", hint=hint)
+        if origin is not None and not _is_same_origin(origin, host):
+            hint = "Browsers may call the API only from the node's own origin."
+            return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
+        if not self._has_valid_token(request):
+            hint = "Send `Authorization: Bearer TOKEN`. The token is in the file `token` in the data directory."
+            return Unauthorized("Missing or invalid token.", where="Authorization", hint=hint)
         return None
 
-    def _is_ours(self, host: str) -> bool:
+    def _is_allowed_host(self, host: str) -> bool:
         name = _hostname(host)
         allowed = {host.lower() for host in self.allowed_hosts if host}
         return name == "localhost" or name in allowed or _is_loopback(name)
 
-    def _knows_token(self, request: HTTPConnection) -> bool:
-        scheme, _, given = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "bearer" and _equal(given.strip(), self.token):
+    def _has_valid_token(self, request: HTTPConnection) -> bool:
+        scheme, _, presented = request.headers.get("authorization", "").partition(" ")
+        if scheme.lower() == "bearer" and _tokens_match(presented.strip(), self.token):
             return True
         if request.scope.get("method") != "GET":
             return False
-        if _equal(request.query_params.get("token", ""), self.token):
+        if _tokens_match(request.query_params.get("token", ""), self.token):
             return True
-        return _is_documentation(request.url.path) and _equal(request.cookies.get(COOKIE, ""), self._docs_key())
+        return _is_documentation(request.url.path) and _tokens_match(
+            request.cookies.get(DOCS_COOKIE, ""), self._docs_key()
+        )
 
     def _docs_key(self) -> str:
         return hmac.new(self.token.encode(), b"documentation", sha256).hexdigest()
 
-    def _remembering(self, request: HTTPConnection, send: Send) -> Send:
+    def _with_docs_cookie(self, request: HTTPConnection, send: Send) -> Send:
         if request.url.path != "/docs" or "token" not in request.query_params:
             return send
 
         async def with_cookie(message: Message) -> None:
             if message["type"] == "http.response.start":
-                cookie = f"{COOKIE}={self._docs_key()}; Path=/; HttpOnly; SameSite=Strict"
+                cookie = f"{DOCS_COOKIE}={self._docs_key()}; Path=/; HttpOnly; SameSite=Strict"
                 MutableHeaders(scope=message).append("set-cookie", cookie)
             await send(message)
 
@@ -93,12 +96,12 @@ def _is_documentation(path: str) -> bool:
     return path in ("/", "/docs", "/openapi.json") or path.startswith("/docs/")
 
 
-def _equal(given: str, expected: str) -> bool:
-    """In constant time. An empty token opens nothing."""
-    return bool(expected) and hmac.compare_digest(given.encode("utf-8", "replace"), expected.encode())
+def _tokens_match(presented: str, expected: str) -> bool:
+    """Compare in constant time. An empty expected token never matches."""
+    return bool(expected) and hmac.compare_digest(presented.encode("utf-8", "replace"), expected.encode())
 
 
-def _same(origin: str, host: str) -> bool:
+def _is_same_origin(origin: str, host: str) -> bool:
     try:
         parts = urlsplit(origin)
         port = str(parts.port or DEFAULT_PORTS.get(parts.scheme, ""))

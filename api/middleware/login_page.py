@@ -1,4 +1,4 @@
-"""What a browser shows that comes without a token."""
+"""Login page for browsers that arrive without a token."""
 
 from starlette.requests import HTTPConnection
 from starlette.responses import HTMLResponse
@@ -19,18 +19,20 @@ _PAGE = """<!doctype html>
 <body>
 <h1>IARNet</h1>
 <form action="/docs">
-  <label>Token of this node <input name="token" type="password" required autofocus></label>
-  <button>Open the API</button>
+  <label>Node token <input name="token" type="password" required autofocus></label>
+  <button>Open the API documentation</button>
 </form>
-<p>It is in the file <code>token</code> of the data directory; <code>iarnet up</code> prints an address with it.</p>
+<p>Read it from the file <code>token</code> in the data directory, or use the URL from <code>iarnet up</code>.</p>
 </body>
 </html>
 """
-_POLICY = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'"
+_CONTENT_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'"
 
 
-def page_for(request: HTTPConnection) -> HTMLResponse | None:
-    """None for programs, which are told in their own way."""
+def login_page_response(request: HTTPConnection) -> HTMLResponse | None:
+    """Return the login page for a browser request to the documentation, otherwise None."""
     if request.url.path not in _PAGES or "text/html" not in request.headers.get("accept", ""):
         return None
-    return HTMLResponse(_PAGE, 401, {"Content-Security-Policy": _POLICY, "WWW-Authenticate": "Bearer"})
+    return HTMLResponse(
+        _PAGE, 401, {"Content-Security-Policy": _CONTENT_SECURITY_POLICY, "WWW-Authenticate": "Bearer"}
+    )

@@ -1,4 +1,4 @@
-"""What happens around every request: a number, a line in the log, a limit, and an answer when all else fails."""
+"""Middleware for request IDs, access logging, tracing and unhandled errors."""
 
 import secrets
 import time
@@ -7,31 +7,31 @@ from dataclasses import dataclass
 
 import structlog
 from starlette.datastructures import Headers, MutableHeaders
-from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from api.errors import answer, incident
-from iarnet.errors import IarnetError, PayloadTooLarge
+from api.errors import log_incident, problem_response
 from iarnet.observability import tracing
 
 log = structlog.get_logger("api.access")
 
-MAX_BODY = 1024 * 1024
-
 
 @dataclass(frozen=True)
-class Story:
-    """Gives the request an ID, logs it (the path only: queries may carry a token), answers what nobody caught."""
+class RequestLogMiddleware:
+    """ASGI middleware that assigns a request ID, logs the request and turns unhandled errors into incidents.
+
+    Only the path is logged, because the query may contain a token.
+    """
 
     app: ASGIApp
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Handle a request, adding the request ID and security headers to the response."""
         if scope["type"] != "http":
             await self.app(scope, receive, send)
             return
-        request_id, status, began = secrets.token_hex(8), 0, time.perf_counter()
+        request_id, status, started = secrets.token_hex(8), 0, time.perf_counter()
 
-        async def numbered(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
@@ -44,54 +44,20 @@ class Story:
 
         with structlog.contextvars.bound_contextvars(request_id=request_id):
             try:
-                with _traced(scope):
-                    await self.app(scope, receive, numbered)
+                with _request_span(scope):
+                    await self.app(scope, receive, send_with_headers)
             except Exception as error:
-                shown = incident(error)
+                internal = log_incident(error)
                 if status:
                     raise
-                await answer(shown)(scope, receive, numbered)
+                await problem_response(internal)(scope, receive, send_with_headers)
             finally:
-                took = round((time.perf_counter() - began) * 1000, 1)
-                log.info("request", method=scope["method"], path=scope["path"], status=status, ms=took)
+                duration_ms = round((time.perf_counter() - started) * 1000, 1)
+                log.info("request", method=scope["method"], path=scope["path"], status=status, ms=duration_ms)
 
 
-def _traced(scope: Scope) -> AbstractContextManager[object]:
-    """A question changes nothing, and there are many."""
+def _request_span(scope: Scope) -> AbstractContextManager[object]:
+    """Trace mutating requests only; reads are frequent and have no effects."""
     if scope["method"] in ("GET", "HEAD", "OPTIONS"):
         return nullcontext()
-    return tracing.request(scope["method"], scope["path"], Headers(scope=scope))
-
-
-@dataclass(frozen=True)
-class BodyLimit:
-    """Refuses bodies above `limit` bytes, those that say so at once and the others when they get there."""
-
-    app: ASGIApp
-    limit: int = MAX_BODY
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http":
-            await self.app(scope, receive, send)
-            return
-        if self._declared(scope) > self.limit:
-            await answer(self._refusal())(scope, receive, send)
-            return
-        seen = 0
-
-        async def counted() -> Message:
-            nonlocal seen
-            message = await receive()
-            seen += len(message.get("body", b""))
-            if seen > self.limit:
-                raise HTTPException(413, self._refusal().message)
-            return message
-
-        await self.app(scope, counted, send)
-
-    def _declared(self, scope: Scope) -> int:
-        length = Headers(scope=scope).get("content-length", "0")
-        return int(length) if length.isdecimal() and len(length) < 20 else 0
-
-    def _refusal(self) -> IarnetError:
-        return PayloadTooLarge(f"a request of more than {self.limit} bytes", hint="send less")
+    return tracing.start_request_span(scope["method"], scope["path"], Headers(scope=scope))

@@ -1,48 +1,52 @@
-"""What FastAPI's OpenAPI document leaves open, and the API does not."""
+"""Post-processing that makes FastAPI's OpenAPI schema as strict as the API."""
 
 from collections.abc import Iterator
 from typing import Any
 
-_CHANGES = ("deploy", "stop", "start", "retry", "fork", "rollback", "scale", "delete")
-# The parameter of the paths about what was made, and the field of the answer that has it.
-_ONE = {
+_CHANGES = ("deploy", "stop", "start", "retry", "rollback", "scale", "delete")
+# By operation ID: the path parameter that identifies the created resource, and the response field that holds it.
+_RESOURCE_IDS = {
     "createApp": ("app", "app"),
-    "documentedCreateApp": ("app", "id"),
+    "compatCreateApp": ("app", "id"),
     "addProvider": ("provider_id", "id"),
-    "documentedAddProvider": ("provider_id", "id"),
+    "compatAddProvider": ("provider_id", "id"),
     "addRoute": ("route_id", "id"),
-    "documentedAddRoute": ("route_id", "id"),
+    "compatAddRoute": ("route_id", "id"),
     "addEndpoint": ("instance", "instance"),
-    "documentedAddEndpoint": ("instance", "instance"),
+    "compatAddEndpoint": ("instance", "instance"),
     "addDomain": ("host", "host"),
-    "documentedAddDomain": ("host", "host"),
+    "compatAddDomain": ("host", "host"),
 }
-MADE = {
-    **{operation: {parameter: f"$response.body#/{field}"} for operation, (parameter, field) in _ONE.items()},
+LINK_PARAMETERS = {
+    **{operation: {parameter: f"$response.body#/{field}"} for operation, (parameter, field) in _RESOURCE_IDS.items()},
     **{f"{verb}App": {part: f"$response.body#/{part}" for part in ("workflow_id", "run_id")} for verb in _CHANGES},
 }
-"""Operations that make something, and where their answers have the parameters of whatever is about that."""
+"""Operations that create a resource, with the OpenAPI link parameters that identify it."""
 
 
-def precise(schema: dict[str, Any]) -> dict[str, Any]:
-    """The same document: maps have the keys that are described and no others, nothing in an address is null, and
-    the answer that something was made says by what it is asked for, changed and removed."""
-    for node in _objects(schema):
+def tighten_openapi(schema: dict[str, Any]) -> dict[str, Any]:
+    """Tighten an OpenAPI schema in place and return it.
+
+    Maps reject keys that don't match their pattern, parameters are not nullable, and each creating operation links to
+    the operations on the created resource.
+    """
+    for node in _walk_objects(schema):
         if "patternProperties" in node:
             node.setdefault("additionalProperties", False)
         if node.get("in") in ("path", "query", "header"):
             node["schema"] = _without_null(node["schema"])
     for operation in _operations(schema):
-        if parameters := MADE.get(operation["operationId"]):
-            answer = next(answer for status, answer in operation["responses"].items() if status.startswith("2"))
-            answer["links"] = {
-                one: {"operationId": one, "parameters": parameters} for one in _about(schema, parameters)
+        if parameters := LINK_PARAMETERS.get(operation["operationId"]):
+            success = next(success for status, success in operation["responses"].items() if status.startswith("2"))
+            success["links"] = {
+                target: {"operationId": target, "parameters": parameters}
+                for target in _operations_with_parameters(schema, parameters)
             }
     return schema
 
 
-def _about(schema: dict[str, Any], parameters: dict[str, str]) -> list[str]:
-    """The operations whose path has exactly these parameters."""
+def _operations_with_parameters(schema: dict[str, Any], parameters: dict[str, str]) -> list[str]:
+    """Return the IDs of the operations that have exactly these path parameters."""
     return [
         operation["operationId"]
         for operation in _operations(schema)
@@ -60,8 +64,8 @@ def _without_null(schema: dict[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in schema.items() if key != "anyOf"} | kinds[0] if len(kinds) == 1 else schema
 
 
-def _objects(node: Any) -> Iterator[dict[str, Any]]:
+def _walk_objects(node: Any) -> Iterator[dict[str, Any]]:
     if isinstance(node, dict):
         yield node
     for child in node.values() if isinstance(node, dict) else node if isinstance(node, list) else ():
-        yield from _objects(child)
+        yield from _walk_objects(child)

@@ -1,7 +1,6 @@
-"""The documentation in a browser, from files of our own: it works without the internet, and no script from
-elsewhere sees the token.
+"""Self-hosted Swagger UI: it works offline, and no third-party script sees the token.
 
-A visit with `?token=` fills the token in for trying things out and takes it out of the address bar.
+Opening it with `?token=` pre-authorizes requests and removes the token from the address bar.
 """
 
 from importlib.resources import files
@@ -11,7 +10,7 @@ from fastapi import FastAPI
 from fastapi.responses import HTMLResponse, RedirectResponse, Response
 from starlette.staticfiles import StaticFiles
 
-PAGE = """<!doctype html>
+_PAGE = """<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
@@ -26,7 +25,7 @@ PAGE = """<!doctype html>
 </body>
 </html>
 """
-SCRIPT = """const token = new URLSearchParams(location.search).get("token");
+_SCRIPT = """const token = new URLSearchParams(location.search).get("token");
 history.replaceState(null, "", location.pathname + location.hash);
 const ui = SwaggerUIBundle({
   url: "/openapi.json",
@@ -35,24 +34,27 @@ const ui = SwaggerUIBundle({
   onComplete: () => token && ui.preauthorizeApiKey("token", token),
 });
 """
-POLICY = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
+_CONTENT_SECURITY_POLICY = (
+    "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
+)
 
 
-def install(app: FastAPI) -> None:
-    app.add_api_route("/", _front, include_in_schema=False)
+def install_swagger_ui(app: FastAPI) -> None:
+    """Add the documentation routes to `app`."""
+    app.add_api_route("/", _redirect_to_docs, include_in_schema=False)
     app.add_api_route("/docs", _page, include_in_schema=False)
     app.add_api_route("/docs/start.js", _script, include_in_schema=False)
-    folder = files(fastapi_offline) / "static"
-    app.mount("/docs/files", StaticFiles(directory=str(folder)), name="docs")
+    directory = files(fastapi_offline) / "static"
+    app.mount("/docs/files", StaticFiles(directory=str(directory)), name="docs")
 
 
-async def _front() -> RedirectResponse:
+async def _redirect_to_docs() -> RedirectResponse:
     return RedirectResponse("/docs")
 
 
 async def _page() -> HTMLResponse:
-    return HTMLResponse(PAGE, headers={"Content-Security-Policy": POLICY})
+    return HTMLResponse(_PAGE, headers={"Content-Security-Policy": _CONTENT_SECURITY_POLICY})
 
 
 async def _script() -> Response:
-    return Response(SCRIPT, media_type="text/javascript")
+    return Response(_SCRIPT, media_type="text/javascript")

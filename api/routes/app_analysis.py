@@ -1,15 +1,15 @@
-"""From a repository to components: import, analyse, look at the result."""
+"""Routes that import an application's repository and analyze it."""
 
 from fastapi import APIRouter, Response
 from fastapi.responses import JSONResponse
 
-from api.deps import Given, Start
-from api.errors import refusals
-from api.runs.starter import Accepted
+from api.deps import ContextDep, StarterDep
+from api.errors import error_responses
+from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import ImportBody, git_source
-from api.validation.references import check_credential
-from iarnet.analysis.document import document
+from api.schemas.requests import ImportBody, build_git_source
+from api.validation.references import check_credential_exists
+from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName
@@ -22,22 +22,23 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
 @router.post(
     "/import",
     operation_id="importApp",
-    summary="Fetch what the repository has now",
+    summary="Import the latest commit",
     status_code=202,
-    responses=refusals(NotFound, PrerequisiteMissing),
+    responses=error_responses(NotFound, PrerequisiteMissing),
 )
 async def import_app(
-    app: AppName, given: Given, start: Start, response: Response, body: ImportBody = ImportBody()
-) -> Accepted:
-    git = (await given.store.apps.get(app)).git
-    await check_credential(given.secrets, body.credential)
-    wanted = git_source(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ImportBody = ImportBody()
+) -> RunAccepted:
+    """Start fetching the repository, optionally with a different ref or credential."""
+    git = (await context.store.apps.get(app)).git
+    await check_credential_exists(context.secrets, body.credential)
+    requested = build_git_source(
         git.url,
         git.ref if body.ref is None else body.ref,
         git.credential if body.credential is None else body.credential,
         git.subdir,
     )
-    run = await start.import_app(ImportRequest(app=app, git=wanted if wanted != git else None), wanted.ref)
+    run = await starter.import_app(ImportRequest(app=app, git=requested if requested != git else None), requested.ref)
     response.headers["Location"] = run.follow
     return run
 
@@ -45,16 +46,17 @@ async def import_app(
 @router.post(
     "/analyze",
     operation_id="analyzeApp",
-    summary="Find the components in what was imported last",
+    summary="Analyze the imported commit",
     status_code=202,
-    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
 )
-async def analyze_app(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
-    await given.store.apps.get(app)
-    source = await given.store.facts.source(app)
+async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
+    """Start detecting the components of the most recently imported commit."""
+    await context.store.apps.get(app)
+    source = await context.store.revisions.get_source(app)
     if source is None:
-        raise Conflict(f"{app!r} is not imported yet", where=app, hint=f"import it: iarnet deploy {app}")
-    run = await start.analyze_app(AnalyzeRequest(app=app, commit=source.commit))
+        raise Conflict(f"Application {app!r} has not been imported.", where=app, hint=f"iarnet deploy {app}")
+    run = await starter.analyze_app(AnalyzeRequest(app=app, commit=source.commit))
     response.headers["Location"] = run.follow
     return run
 
@@ -62,19 +64,20 @@ async def analyze_app(app: AppName, given: Given, start: Start, response: Respon
 @router.get(
     "/analysis",
     operation_id="getAnalysis",
-    summary="Components, edges and the evidence for each fact",
+    summary="Get the analysis",
     response_model=AnalysisDocument,
-    responses=refusals(NotFound),
+    responses=error_responses(NotFound),
 )
-async def get_analysis(app: AppName, given: Given) -> JSONResponse:
-    return JSONResponse(document(await found_analysis(given.store, app)))
+async def get_analysis(app: AppName, context: ContextDep) -> JSONResponse:
+    """Return the detected components and edges, with the evidence for each fact."""
+    return JSONResponse(analysis_to_json(await load_latest_analysis(context.store, app)))
 
 
-async def found_analysis(store: Store, app: str) -> Analysis:
-    """That of the newest import. Raises `NotFound`."""
+async def load_latest_analysis(store: Store, app: str) -> Analysis:
+    """Return the analysis of an application's latest import. Raises `NotFound`."""
     await store.apps.get(app)
-    source = await store.facts.source(app)
-    analysis = await store.facts.analysis(app, source.part) if source else None
+    source = await store.revisions.get_source(app)
+    analysis = await store.revisions.get_analysis(app, source.app_tree) if source else None
     if analysis is None:
-        raise NotFound(f"{app!r} is not analysed yet", where=app, hint=f"analyse it: iarnet analyze {app}")
+        raise NotFound(f"Application {app!r} has not been analyzed.", where=app, hint=f"iarnet analyze {app}")
     return analysis

@@ -1,15 +1,15 @@
-"""Applications: what there is, a new one, one gone."""
+"""Routes that list, create and delete applications."""
 
 from fastapi import APIRouter, Response
 from pydantic import ConfigDict
 
-from api.deps import Given, Start
-from api.errors import refusals
-from api.runs.starter import EXAMPLE, Accepted, Starter
-from api.schemas.requests import AppCreation, git_source, slug
-from api.validation.references import check_credential
-from api.views.apps import AppView, ComponentView, views
-from api.views.traffic_stats import measured, measured_view, recent
+from api.deps import ContextDep, StarterDep
+from api.errors import error_responses
+from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
+from api.schemas.requests import CreateAppBody, build_git_source, derive_name
+from api.validation.references import check_credential_exists
+from api.views.apps import AppView, ComponentView, load_app_views
+from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
@@ -27,59 +27,71 @@ from iarnet.store.base import Store
 router = APIRouter(prefix="/api/v1/apps", tags=["applications"])
 
 
-class AppAccepted(Accepted):
-    """The run is the import that was started. A new application is gone again when it fails."""
+class AppAccepted(RunAccepted):
+    """A created application and its import run. If the import fails, a new application is deleted again."""
 
-    model_config = ConfigDict(json_schema_extra={"examples": [EXAMPLE | {"app": "shop"}]})
+    model_config = ConfigDict(json_schema_extra={"examples": [RUN_EXAMPLE | {"app": "shop"}]})
 
     app: AppName
 
 
-class Apps(Value):
+class AppList(Value):
+    """List of applications."""
+
     apps: list[AppView]
 
 
-class Components(Value):
+class ComponentList(Value):
+    """List of an application's components."""
+
     components: tuple[ComponentView, ...]
 
 
-@router.get("", operation_id="listApps", summary="All applications", responses=refusals())
-async def list_apps(given: Given) -> Apps:
-    traffic = await recent(given.gateway)
-    return Apps(apps=[measured(v, traffic) for v in await views(given.store)])
+@router.get("", operation_id="listApps", summary="List applications", responses=error_responses())
+async def list_apps(context: ContextDep) -> AppList:
+    """Return all applications with their recent traffic."""
+    traffic = await fetch_component_traffic(context.gateway)
+    return AppList(apps=[add_traffic_stats(v, traffic) for v in await load_app_views(context.store)])
 
 
 @router.post(
     "",
     operation_id="createApp",
-    summary="Create an application from a Git repository and import it",
+    summary="Create an application",
     status_code=202,
-    responses=refusals(InvalidUrl, NotFound, AlreadyExists, PrerequisiteMissing),
+    responses=error_responses(InvalidUrl, NotFound, AlreadyExists, PrerequisiteMissing),
 )
-async def create_app(body: AppCreation, given: Given, start: Start, response: Response) -> AppAccepted:
-    git = git_source(body.url, body.ref, body.credential, body.subdir)
-    await check_credential(given.secrets, body.credential)
-    app, run = await create(given.store, start, body.name or slug("", body.url), git, body.title)
+async def create_app(
+    body: CreateAppBody, context: ContextDep, starter: StarterDep, response: Response
+) -> AppAccepted:
+    """Create an application from a Git repository and start its import."""
+    git = build_git_source(body.url, body.ref, body.credential, body.subdir)
+    await check_credential_exists(context.secrets, body.credential)
+    app, run = await create_and_import_app(
+        context.store, starter, body.name or derive_name("", body.url), git, body.title
+    )
     response.headers["Location"] = run.follow
     return AppAccepted(app=app.name, **run.model_dump())
 
 
-@router.get("/{app}", operation_id="getApp", summary="One application", responses=refusals(NotFound))
-async def get_app(app: AppName, given: Given) -> AppView:
-    return await measured_view(given, app)
+@router.get("/{app}", operation_id="getApp", summary="Get an application", responses=error_responses(NotFound))
+async def get_app(app: AppName, context: ContextDep) -> AppView:
+    """Return an application's status, components, addresses and latest deployment."""
+    return await load_app_view_with_traffic(context, app)
 
 
 @router.delete(
     "/{app}",
     operation_id="deleteApp",
-    summary="Delete an application and, with `keep_data=false`, its data",
+    summary="Delete an application",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
 async def delete_app(
-    app: AppName, given: Given, start: Start, response: Response, keep_data: bool = True
-) -> Accepted:
-    run = await delete(given.store, start, app, keep_data)
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, keep_data: bool = True
+) -> RunAccepted:
+    """Start deleting an application. With `keep_data=false`, delete its volumes too."""
+    run = await start_app_deletion(context.store, starter, app, keep_data)
     response.headers["Location"] = run.follow
     return run
 
@@ -87,22 +99,29 @@ async def delete_app(
 @router.get(
     "/{app}/components",
     operation_id="listComponents",
-    summary="The components of an application and what runs of them",
-    responses=refusals(NotFound),
+    summary="List components",
+    responses=error_responses(NotFound),
 )
-async def list_components(app: AppName, given: Given) -> Components:
-    return Components(components=(await measured_view(given, app)).components)
+async def list_components(app: AppName, context: ContextDep) -> ComponentList:
+    """Return an application's components and their instances."""
+    return ComponentList(components=(await load_app_view_with_traffic(context, app)).components)
 
 
-async def create(store: Store, start: Starter, name: str, git: GitSource, title: str) -> tuple[App, Accepted]:
-    """The row first, then the run: a sweep at start-up starts what has no run (DESIGN §5)."""
+async def create_and_import_app(
+    store: Store, starter: WorkflowStarter, name: str, git: GitSource, title: str
+) -> tuple[App, RunAccepted]:
+    """Store an application, then start its import.
+
+    If the node crashes in between, the startup sweep starts the missing run.
+    """
     app = await store.apps.create(name, git, title)
-    fault_injection.reached("app.created")
-    return app, await start.import_app(ImportRequest(app=app.name, git=git), git.ref)
+    fault_injection.crash_if_armed("app.created")
+    return app, await starter.import_app(ImportRequest(app=app.name, git=git), git.ref)
 
 
-async def delete(store: Store, start: Starter, name: str, keep_data: bool) -> Accepted:
+async def start_app_deletion(store: Store, starter: WorkflowStarter, name: str, keep_data: bool) -> RunAccepted:
+    """Start the `DeleteApp` workflow. Raises `NotFound` or `ChangeInProgress`."""
     app = await store.apps.get(name)
-    return await start.change(
+    return await starter.change(
         "DeleteApp", ChangeRequest(app=app.name, cause="delete", fetch=False, keep_data=keep_data)
     )

@@ -1,18 +1,18 @@
-"""Who signs our own certificates."""
+"""Route that exports the internal CA's certificate."""
 
 from fastapi import APIRouter
 from pydantic import Field
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import Value
 
 router = APIRouter(prefix="/api/v1", tags=["communication"])
 
 
-class AuthorityView(Value):
-    """`certificate` is PEM, for browsers and systems to trust. Its key never leaves the node."""
+class CaCertificateView(Value):
+    """The internal CA's certificate as PEM, for browser and system trust stores. The key is never exported."""
 
     certificate: str = Field(examples=["-----BEGIN CERTIFICATE-----\n…"])
 
@@ -20,13 +20,13 @@ class AuthorityView(Value):
 @router.get(
     "/authority",
     operation_id="getAuthority",
-    summary="The authority that signs the node's own certificates",
-    responses=refusals(PrerequisiteMissing),
+    summary="Get the internal CA certificate",
+    responses=error_responses(PrerequisiteMissing),
 )
-async def get_authority(given: Given) -> AuthorityView:
-    """Made at the first use."""
-    if given.authority is None:
+async def get_ca_certificate(context: ContextDep) -> CaCertificateView:
+    """Return the internal CA's certificate. The CA is created on first use."""
+    if context.authority is None:
         raise PrerequisiteMissing(
-            "nothing signs certificates on this node", where="authority", hint="start it with `iarnet up`"
+            "This node has no internal CA.", where="authority", hint="Start the node with `iarnet up`."
         )
-    return AuthorityView(certificate=await given.authority())
+    return CaCertificateView(certificate=await context.authority())

@@ -1,28 +1,26 @@
-"""Changes of an application: each is a workflow, each answer says where to follow it."""
+"""Routes that change an application. Each starts a workflow and returns a link to its progress."""
 
 from collections.abc import Iterable, Iterator
 
 from fastapi import APIRouter, Response
 
-from api.deps import Given, Start, Watch
-from api.errors import refusals
-from api.runs.starter import Accepted
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.runs.starter import RunAccepted
 from api.schemas.requests import (
     ChangeBody,
-    ForkBody,
     RestartBody,
     RetryBody,
     RollbackBody,
     ScaleBody,
 )
-from api.validation.references import check_component, check_secrets, not_running
-from api.views.apps import current_revision
-from iarnet.analysis.corrections import check_values
+from api.validation.references import check_component_exists, check_secrets_exist, not_running_error
+from api.views.apps import load_current_revision
+from iarnet.analysis.overrides import validate_override_values
 from iarnet.errors import (
     ChangeInProgress,
     Conflict,
     InsufficientCapacity,
-    InvalidInput,
     MissingVariable,
     NotFound,
     NothingToRun,
@@ -30,136 +28,139 @@ from iarnet.errors import (
 )
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
+from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
-from iarnet.models.workflow_io import ChangeRequest, Deployment, RestartRequest
-from iarnet.planning.retry import again
+from iarnet.models.workflow_io import ChangeRequest, RestartRequest
+from iarnet.planning.retry import build_retry_request
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
-CHANGE = refusals(NotFound, ChangeInProgress, PrerequisiteMissing)
-_OF_THE_WATCH = ("heal", "recover", "migrate")
-_MISTAKES = ("InvalidInput", "InvalidComponent")
+_CHANGE_ERRORS = error_responses(NotFound, ChangeInProgress, PrerequisiteMissing)
+_AUTOMATIC_CAUSES = ("heal", "recover", "migrate")
+_INVALID_INPUT_CODES = ("InvalidInput", "InvalidComponent")
 
 
 @router.post(
     "/plan",
     operation_id="planApp",
-    summary="What a deployment would change, without changing anything",
-    responses=refusals(NotFound, NothingToRun, MissingVariable, InsufficientCapacity, PrerequisiteMissing),
+    summary="Plan a deployment",
+    responses=error_responses(NotFound, NothingToRun, MissingVariable, InsufficientCapacity, PrerequisiteMissing),
 )
-async def plan(app: AppName, given: Given, start: Start, watch: Watch, body: ChangeBody = ChangeBody()) -> Plan:
-    await given.store.apps.get(app)
-    check_values(body.settings)
-    await check_secrets(given.secrets, body.secrets.values())
-    run = await start.plan(ChangeRequest(app=app, **body.model_dump()))
-    found: Plan = await watch.result(run.workflow_id, run.run_id, Plan)
+async def plan_app(
+    app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: ChangeBody = ChangeBody()
+) -> Plan:
+    """Return the operations that a deployment would perform, without performing them."""
+    await context.store.apps.get(app)
+    validate_override_values(body.settings)
+    await check_secrets_exist(context.secrets, body.secrets.values())
+    run = await starter.plan(ChangeRequest(app=app, **body.model_dump()))
+    found: Plan = await runs.result(run.workflow_id, run.run_id, Plan)
     return found
 
 
-@router.post("/deploy", operation_id="deployApp", summary="Deploy", status_code=202, responses=CHANGE)
-async def deploy(
-    app: AppName, given: Given, start: Start, response: Response, body: ChangeBody = ChangeBody()
-) -> Accepted:
-    await given.store.apps.get(app)
-    check_values(body.settings)
-    await check_secrets(given.secrets, body.secrets.values())
+@router.post("/deploy", operation_id="deployApp", summary="Deploy", status_code=202, responses=_CHANGE_ERRORS)
+async def deploy_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ChangeBody = ChangeBody()
+) -> RunAccepted:
+    """Start a deployment."""
+    await context.store.apps.get(app)
+    validate_override_values(body.settings)
+    await check_secrets_exist(context.secrets, body.secrets.values())
     request = ChangeRequest(app=app, cause="deploy", **body.model_dump())
-    return _at(response, await start.change("DeployApp", request))
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
-@router.post("/stop", operation_id="stopApp", summary="Stop, keeping all data", status_code=202, responses=CHANGE)
-async def stop(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
-    await given.store.apps.get(app)
-    return _at(response, await start.change("StopApp", ChangeRequest(app=app, cause="stop", fetch=False)))
+@router.post(
+    "/stop", operation_id="stopApp", summary="Stop an application", status_code=202, responses=_CHANGE_ERRORS
+)
+async def stop_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
+    """Start removing the application's instances. Volumes are kept."""
+    await context.store.apps.get(app)
+    return _with_location(
+        response, await starter.change("StopApp", ChangeRequest(app=app, cause="stop", fetch=False))
+    )
 
 
 @router.post(
     "/start",
     operation_id="startApp",
-    summary="Run again what ran last",
+    summary="Start a stopped application",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
-async def start_again(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
-    await _deployed(given.store, app)
-    request = ChangeRequest(app=app, cause="start", fetch=False, revision=await _last_run(given.store, app))
-    return _at(response, await start.change("DeployApp", request))
+async def start_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
+    """Start deploying the revision that ran last."""
+    await _require_revision(context.store, app)
+    request = ChangeRequest(
+        app=app, cause="start", fetch=False, revision=await _last_running_revision(context.store, app)
+    )
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
     "/retry",
     operation_id="retryApp",
-    summary="Try the last change again: what is healthy stays, the rest is done",
+    summary="Retry the last deployment",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
-async def retry(
-    app: AppName, given: Given, start: Start, response: Response, body: RetryBody = RetryBody()
-) -> Accepted:
-    await given.store.apps.get(app)
-    before = await _tried(given.store, app)
-    if before is None:
-        raise _nothing_yet(app)
-    if before.cause in ("stop", "delete"):
-        hint = f"{before.cause} it again, or start it: iarnet start {app}"
-        raise Conflict(f"the last change of {app!r} was to {before.cause} it", where=app, hint=hint)
-    request = again(before, ChangeRequest(app=app, cause="retry", **body.model_dump()))
-    return _at(response, await start.change("DeployApp", request))
-
-
-@router.post(
-    "/fork",
-    operation_id="forkApp",
-    summary="Try again with one input changed, keeping the healthy rest",
-    status_code=202,
-    responses=CHANGE,
-)
-async def fork(app: AppName, given: Given, start: Start, response: Response, body: ForkBody) -> Accepted:
-    await given.store.apps.get(app)
-    if not body.settings and not body.secrets:
-        raise InvalidInput("nothing is changed", where="settings", hint="give at least one setting or secret")
-    check_values(body.settings)
-    await check_secrets(given.secrets, body.secrets.values())
-    before = await _tried(given.store, app) or ChangeRequest(app=app)
-    request = again(before, ChangeRequest(app=app, cause="fork", fetch=False, **body.model_dump()))
-    return _at(response, await start.change("DeployApp", request))
+async def retry_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RetryBody = RetryBody()
+) -> RunAccepted:
+    """Repeat the last deployment request, optionally with different overrides. Healthy instances are kept."""
+    await context.store.apps.get(app)
+    validate_override_values(body.settings)
+    await check_secrets_exist(context.secrets, body.secrets.values())
+    previous = await _find_request_to_retry(context.store, app)
+    # With overrides there is always something to deploy, for example after `plan_app` failed and suggested one.
+    has_overrides = bool(body.settings or body.secrets)
+    if not has_overrides:
+        _check_retryable(app, previous)
+    fetch = not has_overrides if body.fetch is None else body.fetch
+    changes = ChangeRequest(app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch"}))
+    request = build_retry_request(previous or ChangeRequest(app=app), changes)
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
     "/rollback",
     operation_id="rollbackApp",
-    summary="Go back to an earlier revision",
+    summary="Roll back to an earlier revision",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
-async def rollback(
-    app: AppName, given: Given, start: Start, response: Response, body: RollbackBody = RollbackBody()
-) -> Accepted:
-    state = await given.store.apps.get(app)
-    number = body.revision or await _previous(given.store, state)
-    if await given.store.facts.revision(app, number) is None:
-        hint = f"`iarnet status {app} --revisions` lists them"
-        raise NotFound(f"{app!r} has no revision {number}", where=f"{app} r{number}", hint=hint)
+async def roll_back_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RollbackBody = RollbackBody()
+) -> RunAccepted:
+    """Start deploying an earlier revision, by default the last successful one."""
+    state = await context.store.apps.get(app)
+    number = body.revision or await _default_rollback_revision(context.store, state)
+    if await context.store.revisions.get(app, number) is None:
+        hint = f"List revisions with `iarnet status {app} --revisions`."
+        raise NotFound(f"Application {app!r} has no revision r{number}.", where=f"{app} r{number}", hint=hint)
     request = ChangeRequest(app=app, cause="rollback", fetch=False, revision=number, on_failure=body.on_failure)
-    return _at(response, await start.change("DeployApp", request))
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
     "/scale",
     operation_id="scaleApp",
-    summary="Set how many replicas components have",
+    summary="Scale components",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
 )
-async def scale(app: AppName, given: Given, start: Start, response: Response, body: ScaleBody) -> Accepted:
-    revision = await _deployed(given.store, app)
+async def scale_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ScaleBody
+) -> RunAccepted:
+    """Start changing replica counts, on the current revision's commit."""
+    revision = await _require_revision(context.store, app)
     for component in body.replicas:
-        check_component(revision, component)
+        check_component_exists(revision, component)
     settings = {f"{component}.replicas": str(n) for component, n in body.replicas.items()}
-    runs = await _last_run(given.store, app)
-    request = ChangeRequest(app=app, cause="scale", fetch=False, revision=runs, settings=settings)
-    return _at(response, await start.change("DeployApp", request))
+    current = await _last_running_revision(context.store, app)
+    request = ChangeRequest(app=app, cause="scale", fetch=False, revision=current, settings=settings)
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
@@ -167,92 +168,108 @@ async def scale(app: AppName, given: Given, start: Start, response: Response, bo
     operation_id="restartApp",
     summary="Restart instances in place",
     status_code=202,
-    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
 )
-async def restart(
-    app: AppName, given: Given, start: Start, response: Response, body: RestartBody = RestartBody()
-) -> Accepted:
-    revision = await _deployed(given.store, app)
+async def restart_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RestartBody = RestartBody()
+) -> RunAccepted:
+    """Restart the running instances of an application, or of one component."""
+    revision = await _require_revision(context.store, app)
     if body.component:
-        check_component(revision, body.component)
-    instances = await given.store.instances.list(app=app)
+        check_component_exists(revision, body.component)
+    instances = await context.store.instances.list(app=app)
     if not any(i.state == "running" and body.component in (None, i.component) for i in instances):
-        raise not_running(app, body.component or "")
-    return _at(response, await start.restart(app, RestartRequest(component=body.component or "")))
+        raise not_running_error(app, body.component or "")
+    return _with_location(response, await starter.restart(app, RestartRequest(component=body.component or "")))
 
 
 @router.post(
     "/cancel",
     operation_id="cancelChange",
-    summary="Cancel the change that runs; what it did is undone",
+    summary="Cancel the running deployment",
     status_code=202,
-    responses=refusals(NotFound, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
 )
-async def cancel(app: AppName, given: Given, start: Start, response: Response) -> Accepted:
-    await given.store.apps.get(app)
-    return _at(response, await start.cancel(app))
+async def cancel_change(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
+    """Cancel the change in progress and roll back its effects."""
+    await context.store.apps.get(app)
+    return _with_location(response, await starter.cancel(app))
 
 
-async def _tried(store: Store, app: str) -> ChangeRequest | None:
-    """What was asked for last."""
-    changes = await store.facts.deployments(app)
+def _check_retryable(app: str, previous: ChangeRequest | None) -> None:
+    if previous is None:
+        raise _never_deployed_error(app)
+    if previous.cause in ("stop", "delete"):
+        hint = f"Run `iarnet {previous.cause} {app}` again, or `iarnet start {app}`."
+        raise Conflict(
+            f"The last change to {app!r} was a {previous.cause}, which can't be retried.", where=app, hint=hint
+        )
+
+
+async def _find_request_to_retry(store: Store, app: str) -> ChangeRequest | None:
+    """Return the request that a retry repeats, or None if the application was never deployed."""
+    changes = await store.deployments.list(app)
     if not changes:
         return None
-    last = next(_counted(changes), changes[0])
-    asked = await store.facts.request(last.id)
-    if asked and last.cause != "migrate":
-        return asked
-    # A move names no revision, and older versions have kept no request.
-    stays = last.revision or await _last_run(store, app)
-    revision = None if last.cause in ("deploy", "retry", "fork") else stays
+    last = next(_retry_candidates(changes), changes[0])
+    stored = await store.deployments.get_request(last.id)
+    if stored and last.cause != "migrate":
+        return stored
+    # A migration specifies no revision, and a deployment may have no stored request.
+    current = last.revision or await _last_running_revision(store, app)
+    revision = None if last.cause in ("deploy", "retry") else current
     return ChangeRequest(app=app, cause=last.cause, revision=revision)
 
 
-def _counted(newest_first: Iterable[Deployment]) -> Iterator[Deployment]:
-    """Not what the watch has mended, at once or later, nor a fork with a mistake in it."""
-    mended = False
+def _retry_candidates(newest_first: Iterable[Deployment]) -> Iterator[Deployment]:
+    """Skip automatic repairs that succeeded or were superseded by a success, and retries with invalid input."""
+    repaired = False
     for change in newest_first:
-        by_watch = change.cause in _OF_THE_WATCH
-        mended |= by_watch and change.status == "succeeded"
-        mistaken = change.cause == "fork" and change.failure and change.failure.code in _MISTAKES
-        if not (by_watch and mended) and not mistaken:
+        automatic = change.cause in _AUTOMATIC_CAUSES
+        repaired |= automatic and change.status == "succeeded"
+        invalid = change.cause == "retry" and change.failure and change.failure.code in _INVALID_INPUT_CODES
+        if not (automatic and repaired) and not invalid:
             yield change
 
 
-async def _deployed(store: Store, app: str) -> Revision:
-    revision = await current_revision(store, await store.apps.get(app))
+async def _require_revision(store: Store, app: str) -> Revision:
+    revision = await load_current_revision(store, await store.apps.get(app))
     if revision is None:
-        raise _nothing_yet(app)
+        raise _never_deployed_error(app)
     return revision
 
 
-async def _last_run(store: Store, app: str) -> int | None:
-    """The revision that runs, or did last; None when none ever came up, and the newest state is to be reached."""
+async def _last_running_revision(store: Store, app: str) -> int | None:
+    """Return the current or last running revision. None means that none ever ran, so the latest applies."""
     return (await store.apps.get(app)).revision or None
 
 
-async def _previous(store: Store, app: App) -> int:
-    """The last revision that a change brought to life, before the current one or before what has failed and stays."""
-    changes = [d for d in await store.facts.deployments(app.name) if d.revision]
+async def _default_rollback_revision(store: Store, app: App) -> int:
+    """Return the default rollback target.
+
+    That is the current revision if a failed deployment is being held, otherwise the last successful revision before
+    it.
+    """
+    changes = [d for d in await store.deployments.list(app.name) if d.revision]
     if app.revision and changes and changes[0].status == "failed" and changes[0].revision != app.revision:
         return app.revision
-    good = [d for d in changes if d.status == "succeeded"]
-    current = app.revision or (good[0].revision if good else 0)
-    earlier = next((d.revision for d in good if d.revision < current), None)
+    succeeded = [d for d in changes if d.status == "succeeded"]
+    current = app.revision or (succeeded[0].revision if succeeded else 0)
+    earlier = next((d.revision for d in succeeded if d.revision < current), None)
     if earlier is None:
         raise Conflict(
-            f"{app.name!r} has no earlier revision that was deployed with success",
+            f"Application {app.name!r} has no earlier successful revision.",
             where=app.name,
-            hint=f"name one: `iarnet status {app.name} --revisions` lists them",
+            hint=f"Specify a revision. List them with `iarnet status {app.name} --revisions`.",
         )
     return earlier
 
 
-def _nothing_yet(app: str) -> Conflict:
-    hint = f"deploy it first: iarnet deploy {app}"
-    return Conflict(f"{app!r} was never deployed", where=app, hint=hint)
+def _never_deployed_error(app: str) -> Conflict:
+    hint = f"iarnet deploy {app}"
+    return Conflict(f"Application {app!r} has never been deployed.", where=app, hint=hint)
 
 
-def _at(response: Response, run: Accepted) -> Accepted:
+def _with_location(response: Response, run: RunAccepted) -> RunAccepted:
     response.headers["Location"] = run.follow
     return run

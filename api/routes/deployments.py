@@ -1,79 +1,89 @@
-"""What was done to an application, and the states that were asked of it."""
+"""Routes for an application's deployment history, revisions and instances."""
 
 from fastapi import APIRouter, Query
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.requests import PlainText
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
 from iarnet.models.base import AppName, Value
+from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Plan
-from iarnet.models.workflow_io import Deployment
 
-router = APIRouter(prefix="/api/v1", tags=["deployments"], responses=refusals(NotFound))
+router = APIRouter(prefix="/api/v1", tags=["deployments"], responses=error_responses(NotFound))
 
 
-class Deployments(Value):
+class DeploymentList(Value):
+    """List of deployments, newest first."""
+
     deployments: list[Deployment]
 
 
-class Instances(Value):
+class InstanceList(Value):
+    """List of instances."""
+
     instances: list[Instance]
 
 
 class RevisionView(Revision):
-    """`has_run`: a change has brought it to life, now or before."""
+    """A revision. `runs` is true if it is running now; `has_run` if it was ever deployed successfully."""
 
     runs: bool
     has_run: bool
 
 
-class Revisions(Value):
+class RevisionList(Value):
+    """List of revisions, newest first."""
+
     revisions: list[RevisionView]
 
 
-@router.get("/apps/{app}/deployments", operation_id="listDeployments", summary="All changes, newest first")
-async def deployments(app: AppName, given: Given, limit: int = Query(50, ge=1, le=1000)) -> Deployments:
-    """Those of a deleted application too."""
-    found = await given.store.facts.deployments(app, limit=limit)
+@router.get("/apps/{app}/deployments", operation_id="listDeployments", summary="List deployments")
+async def list_deployments(
+    app: AppName, context: ContextDep, limit: int = Query(50, ge=1, le=1000)
+) -> DeploymentList:
+    """Return an application's deployments, newest first, even after the application is deleted."""
+    found = await context.store.deployments.list(app, limit=limit)
     if not found:
-        await given.store.apps.get(app)
-    return Deployments(deployments=found)
+        await context.store.apps.get(app)
+    return DeploymentList(deployments=found)
 
 
-@router.get("/deployments/{deployment_id}", operation_id="getDeployment", summary="One change")
-async def deployment(deployment_id: PlainText, given: Given) -> Deployment:
-    return await given.store.facts.deployment(deployment_id)
+@router.get("/deployments/{deployment_id}", operation_id="getDeployment", summary="Get a deployment")
+async def get_deployment(deployment_id: PlainText, context: ContextDep) -> Deployment:
+    """Return a deployment's status, progress and failure."""
+    return await context.store.deployments.get(deployment_id)
 
 
-@router.get(
-    "/deployments/{deployment_id}/plan", operation_id="getDeploymentPlan", summary="What the change was to do"
-)
-async def deployment_plan(deployment_id: PlainText, given: Given) -> Plan:
-    await given.store.facts.deployment(deployment_id)
-    plan = await given.store.facts.plan(deployment_id)
+@router.get("/deployments/{deployment_id}/plan", operation_id="getDeploymentPlan", summary="Get a deployment's plan")
+async def get_deployment_plan(deployment_id: PlainText, context: ContextDep) -> Plan:
+    """Return the plan that a deployment executed."""
+    await context.store.deployments.get(deployment_id)
+    plan = await context.store.deployments.get_plan(deployment_id)
     if plan is None:
-        hint = "a change that fails before it is planned leaves none"
-        raise NotFound(f"deployment {deployment_id!r} has no plan", where=deployment_id, hint=hint)
+        hint = "A deployment that fails before planning has no plan."
+        raise NotFound(f"Deployment {deployment_id!r} has no plan.", where=deployment_id, hint=hint)
     return plan
 
 
-@router.get("/apps/{app}/instances", operation_id="listInstances", summary="What runs of an application")
-async def instances(app: AppName, given: Given) -> Instances:
-    await given.store.apps.get(app)
-    return Instances(instances=await given.store.instances.list(app=app))
+@router.get("/apps/{app}/instances", operation_id="listInstances", summary="List instances")
+async def list_instances(app: AppName, context: ContextDep) -> InstanceList:
+    """Return an application's instances."""
+    await context.store.apps.get(app)
+    return InstanceList(instances=await context.store.instances.list(app=app))
 
 
-@router.get("/apps/{app}/revisions", operation_id="listRevisions", summary="All desired states, newest first")
-async def revisions(app: AppName, given: Given) -> Revisions:
-    state = await given.store.apps.get(app)
+@router.get("/apps/{app}/revisions", operation_id="listRevisions", summary="List revisions")
+async def list_revisions(app: AppName, context: ContextDep) -> RevisionList:
+    """Return an application's revisions, newest first."""
+    state = await context.store.apps.get(app)
     running = state.revision if state.status != "stopped" else 0
-    alive = await given.store.facts.alive(app)
-    found = await given.store.facts.revisions(app)
-    return Revisions(
+    deployed = await context.store.deployments.get_deployed_revisions(app)
+    found = await context.store.revisions.list(app)
+    return RevisionList(
         revisions=[
-            RevisionView(**dict(r), runs=r.number == running, has_run=r.number in {running, *alive}) for r in found
+            RevisionView(**dict(r), runs=r.number == running, has_run=r.number in {running, *deployed}) for r in found
         ]
     )

@@ -1,154 +1,176 @@
-"""Names under which people reach applications: under `/api/v1`, and at the root beside the documented routes."""
+"""Routes that manage applications' domains and their certificates."""
 
 from functools import partial
 from typing import Annotated
 
 from fastapi import APIRouter, Path
 
-from activities.certificates import watch_certificate
-from api.context import Services
-from api.deps import Given, Turn
-from api.errors import refusals
-from api.routes.communication import WRITE, OfApp, check_app, documented_of, gateway_of, take_effect
-from api.schemas.requests import DomainBody, DomainCreation, Name
-from api.validation.routes import components_of, port_of
-from api.views.domains import DomainView, Views, check_certificate, check_redirect
+from activities.certificates import ensure_certificate_watch
+from api.context import ApiContext
+from api.deps import ContextDep, WriteLockDep
+from api.errors import error_responses
+from api.routes.gateway_updates import (
+    GATEWAY_WRITE_ERRORS,
+    AppFilterQuery,
+    apply_to_gateway,
+    check_app_exists,
+    require_gateway,
+)
+from api.schemas.requests import CreateDomainBody, DomainBody, NormalizedDomainName
+from api.validation.routes import load_components, resolve_route_port
+from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options, check_redirect
 from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 
-Host = Annotated[Name, Path(examples=["shop.localhost"])]
+DomainPathParam = Annotated[NormalizedDomainName, Path(examples=["shop.localhost"])]
 
 
-class DomainsView(Value):
+class DomainList(Value):
+    """List of domains."""
+
     domains: list[DomainView]
 
 
 @router.get(
     "/domains",
     operation_id="listDomains",
-    summary="Under which names people reach applications",
-    responses=refusals(*WRITE),
+    summary="List domains",
+    responses=error_responses(*GATEWAY_WRITE_ERRORS),
 )
-async def list_domains(given: Given, app: OfApp = None) -> DomainsView:
-    await check_app(given.store, app)
-    domains = given.store.domains
-    certificates = {c.host: c for c in await domains.certificates()}
-    views = await _views(given)
-    return DomainsView(domains=[views.view(d, certificates.get(d.host)) for d in await domains.list(app)])
+async def list_domains(context: ContextDep, app: AppFilterQuery = None) -> DomainList:
+    """Return the domains with their state and certificate details."""
+    await check_app_exists(context.store, app)
+    domains = context.store.domains
+    certificates = {c.host: c for c in await domains.list_certificates()}
+    builder = await _create_view_builder(context)
+    return DomainList(domains=[builder.build(d, certificates.get(d.host)) for d in await domains.list(app)])
 
 
 @router.post(
     "/domains",
     operation_id="addDomain",
-    summary="Have people reach a component under a name",
+    summary="Add a domain",
     status_code=201,
-    responses=refusals(*WRITE, AlreadyExists, InvalidComponent, InvalidCertificate),
+    responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent, InvalidCertificate),
 )
-async def add_domain(body: DomainCreation, given: Given, turn: Turn) -> DomainView:
-    """Its certificate is got after this, if it is not given: `state` says how far that is."""
-    gateway_of(given)
-    taken = {d.host: d for d in await given.store.domains.list()}
+async def add_domain(body: CreateDomainBody, context: ContextDep, write_lock: WriteLockDep) -> DomainView:
+    """Serve a component under a domain.
+
+    Unless a certificate is uploaded, one is issued asynchronously; `state` reports the progress.
+    """
+    require_gateway(context)
+    taken = {d.host: d for d in await context.store.domains.list()}
     if body.host in taken:
-        hint = f"remove that one first: iarnet domains rm {body.host}"
-        where = f"leads to {taken[body.host].component} of {taken[body.host].app} already"
-        raise AlreadyExists(f"{body.host} {where}", where=body.host, hint=hint)
-    return await _put(given, body, body.host, None, None)
+        hint = f"Remove it first with `iarnet domains rm {body.host}`."
+        target = f"{taken[body.host].app}/{taken[body.host].component}"
+        raise AlreadyExists(f"Domain {body.host} already routes to {target}.", where=body.host, hint=hint)
+    return await _save_domain(context, body, body.host, None, None)
 
 
 @router.put(
     "/domains/{host}",
     operation_id="changeDomain",
-    summary="Change where a name leads, or its certificate",
-    responses=refusals(*WRITE, InvalidComponent, InvalidCertificate),
+    summary="Update a domain",
+    responses=error_responses(*GATEWAY_WRITE_ERRORS, InvalidComponent, InvalidCertificate),
 )
-async def change_domain(host: Host, body: DomainBody, given: Given, turn: Turn) -> DomainView:
-    """A certificate that was given stays until another one is."""
-    before = await given.store.domains.get(host)
+async def update_domain(
+    host: DomainPathParam, body: DomainBody, context: ContextDep, write_lock: WriteLockDep
+) -> DomainView:
+    """Change a domain's target or certificate. An uploaded certificate is kept until it is replaced."""
+    before = await context.store.domains.get(host)
     if before.app != body.app:
-        raise InvalidInput(f"{host} belongs to {before.app!r}", where="app", hint="remove it there first")
-    return await _put(given, body, host, before, await given.store.domains.certificate(host))
+        raise InvalidInput(
+            f"Domain {host} belongs to application {before.app!r}.",
+            where="app",
+            hint="Remove it from that application first.",
+        )
+    return await _save_domain(context, body, host, before, await context.store.domains.get_certificate(host))
 
 
 @router.delete(
     "/domains/{host}",
     operation_id="removeDomain",
-    summary="Answer a name no longer",
+    summary="Remove a domain",
     status_code=204,
-    responses=refusals(*WRITE),
+    responses=error_responses(*GATEWAY_WRITE_ERRORS),
 )
-async def remove_domain(host: Host, given: Given, turn: Turn) -> None:
-    domains = given.store.domains
-    domain, certificate = await domains.get(host), await domains.certificate(host)
-    undo = partial(_write, given, domain, certificate, None)
-    await take_effect(given, domain.app, partial(domains.delete, host), undo)
-    await _watch(given, domain)
+async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: WriteLockDep) -> None:
+    """Stop serving a domain and delete its certificate."""
+    domains = context.store.domains
+    domain, certificate = await domains.get(host), await domains.get_certificate(host)
+    undo = partial(_store_domain, context, domain, certificate, None)
+    await apply_to_gateway(context, domain.app, partial(domains.delete, host), undo)
+    await _signal_certificate_watch(context, domain)
 
 
-async def _put(
-    given: Services, body: DomainBody, host: str, before: Domain | None, known: Certificate | None
+async def _save_domain(
+    context: ApiContext, body: DomainBody, host: str, before: Domain | None, stored: Certificate | None
 ) -> DomainView:
-    """All or nothing, as `take_effect` has it."""
-    has_given = known is not None and before is not None and before.certificate == "uploaded"
-    check_certificate(body, host, has_given=has_given)
-    await check_redirect(given.store.domains, host, body.redirect_to)
-    components = await components_of(given.store, body.app)
-    port = port_of(components, body.component, body.port, "component")
-    certificate = _given(given, body, host)
+    """Validate and store a domain atomically: the write is undone if the gateway rejects it."""
+    has_uploaded = stored is not None and before is not None and before.certificate == "uploaded"
+    check_certificate_options(body, host, has_uploaded=has_uploaded)
+    await check_redirect(context.store.domains, host, body.redirect_to)
+    components = await load_components(context.store, body.app)
+    port = resolve_route_port(components, body.component, body.port, "component")
+    certificate = _parse_uploaded_certificate(context, body, host)
     domain = Domain(host=host, port=port, **body.model_dump(exclude={"host", "port", "chain", "key"}))
-    undo = partial(_forget, given, host) if before is None else partial(_write, given, before, known, None)
-    await take_effect(given, domain.app, partial(_write, given, domain, certificate, body.key), undo)
-    if certificate and known and known.key != certificate.key:
-        await given.secrets.delete(known.key)
-    await _watch(given, domain, before)
-    return (await _views(given)).view(domain, certificate or known)
+    undo = (
+        partial(_delete_domain, context, host)
+        if before is None
+        else partial(_store_domain, context, before, stored, None)
+    )
+    await apply_to_gateway(context, domain.app, partial(_store_domain, context, domain, certificate, body.key), undo)
+    if certificate and stored and stored.key != certificate.key:
+        await context.secrets.delete(stored.key)
+    await _signal_certificate_watch(context, domain, before)
+    return (await _create_view_builder(context)).build(domain, certificate or stored)
 
 
-def _given(given: Services, body: DomainBody, host: str) -> Certificate | None:
-    """Raises `InvalidCertificate`."""
+def _parse_uploaded_certificate(context: ApiContext, body: DomainBody, host: str) -> Certificate | None:
+    """Validate and return the uploaded certificate, if any. Raises `InvalidCertificate`."""
     if body.chain is None or body.key is None:
         return None
-    # Imported here: what reads certificates takes longer to import than most requests take.
-    from iarnet.certificates.validation import check_given
+    # Imported lazily: loading the X.509 library takes longer than most requests.
+    from iarnet.certificates.validation import validate_certificate
 
-    return check_given(body.chain, body.key, host, given.clock())
+    return validate_certificate(body.chain, body.key, host, context.clock())
 
 
-async def _write(given: Services, domain: Domain, certificate: Certificate | None, key: str | None) -> None:
-    await given.store.domains.put(domain)
+async def _store_domain(
+    context: ApiContext, domain: Domain, certificate: Certificate | None, key: str | None
+) -> None:
+    await context.store.domains.put(domain)
     if certificate and key:
-        await given.secrets.put(certificate.key, key)
+        await context.secrets.put(certificate.key, key)
     if certificate:
-        await given.store.domains.put_certificate(certificate)
+        await context.store.domains.put_certificate(certificate)
 
 
-async def _forget(given: Services, host: str) -> None:
-    await given.store.domains.delete(host)
-    await given.secrets.delete(f"tls/{host}")
+async def _delete_domain(context: ApiContext, host: str) -> None:
+    await context.store.domains.delete(host)
+    await context.secrets.delete(f"tls/{host}")
 
 
-async def _watch(given: Services, domain: Domain, before: Domain | None = None) -> None:
-    """Whoever gets and renews its certificate hears of it at once."""
+async def _signal_certificate_watch(context: ApiContext, domain: Domain, before: Domain | None = None) -> None:
+    """Signal the workflow that issues and renews the domain's certificate."""
     if any(d.certificate != "none" for d in (domain, before) if d):
-        await watch_certificate(given.temporal, domain.host, changed=True)
+        await ensure_certificate_watch(context.temporal, domain.host, changed=True)
 
 
-async def _views(given: Services) -> Views:
-    """Without a gateway that answers, nobody opens the ports."""
+async def _create_view_builder(context: ApiContext) -> DomainViewBuilder:
+    """Collect the gateway's errors. If the gateway is unavailable, both ingress ports report that error."""
     try:
-        unopened = await given.gateway.unopened() if given.gateway else {}
-        unanswered = await given.gateway.unanswered() if given.gateway else {}
+        ingress_errors = await context.gateway.ingress_bind_errors() if context.gateway else {}
+        domain_errors = await context.gateway.domain_errors() if context.gateway else {}
     except GatewayError as error:
-        unopened, unanswered = dict.fromkeys((given.http_port, given.https_port), error.message), {}
-    return Views(
-        http_port=given.http_port,
-        https_port=given.https_port,
-        unopened=unopened,
-        unanswered=unanswered,
-        now=given.clock(),
+        ingress_errors, domain_errors = dict.fromkeys((context.http_port, context.https_port), error.message), {}
+    return DomainViewBuilder(
+        http_port=context.http_port,
+        https_port=context.https_port,
+        ingress_errors=ingress_errors,
+        domain_errors=domain_errors,
+        now=context.clock(),
     )
-
-
-documented = documented_of(router)

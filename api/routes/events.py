@@ -1,4 +1,4 @@
-"""The story of an application, line by line."""
+"""Route that lists and streams an application's events."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -6,50 +6,56 @@ from typing import Annotated
 
 from fastapi import APIRouter, Header, Query
 from fastapi.responses import StreamingResponse
+from fastapi.sse import ServerSentEvent
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.requests import MAX_ID
-from api.streaming.sse import Message, stream, streaming
+from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
-from iarnet.models.app import Event
+from iarnet.models.app import AppEvent
 from iarnet.models.base import AppName, Value
 
 router = APIRouter(prefix="/api/v1/apps/{app}/events", tags=["events"])
 
-LOOK_S = 0.5
+_POLL_INTERVAL_S = 0.5
 
 
-class Events(Value):
-    events: list[Event]
+class EventList(Value):
+    """List of events, oldest first."""
+
+    events: list[AppEvent]
 
 
 @router.get(
     "",
     operation_id="listEvents",
-    summary="What happened to an application, oldest first; with `follow`, also what happens next",
-    response_model=Events,
-    responses=refusals(NotFound) | streaming("event", also=Events),
+    summary="List or follow events",
+    response_model=EventList,
+    responses=error_responses(NotFound) | sse_openapi_responses("event", json_model=EventList),
 )
-async def events(
+async def list_events(
     app: AppName,
-    given: Given,
+    context: ContextDep,
     after: int = Query(0, ge=0, le=MAX_ID),
     limit: int = Query(200, ge=1, le=1000),
     follow: bool = False,
     last_event_id: Annotated[str | None, Header(pattern=r"^\d{1,9}$")] = None,
-) -> Events | StreamingResponse:
-    """Those of a deleted application too. `after` and the header `Last-Event-ID` say where to go on."""
+) -> EventList | StreamingResponse:
+    """Return an application's events, even after it is deleted; with `follow`, stream them.
+
+    `after` or the `Last-Event-ID` header resumes after an event ID.
+    """
     after = max(after, int(last_event_id or 0))
-    found = await given.store.facts.events(app, after=after, limit=limit)
+    found = await context.store.events.list(app, after=after, limit=limit)
     if not found:
-        await given.store.apps.get(app)
-    return stream(_told(given, app, after)) if follow else Events(events=found)
+        await context.store.apps.get(app)
+    return sse_response(_follow_events(context, app, after)) if follow else EventList(events=found)
 
 
-async def _told(given: Given, app: str, after: int) -> AsyncIterator[Message]:
+async def _follow_events(context: ContextDep, app: str, after: int) -> AsyncIterator[ServerSentEvent]:
     while True:
-        for event in await given.store.facts.events(app, after=after):
-            yield Message("event", event, id=str(event.id))
+        for event in await context.store.events.list(app, after=after):
+            yield ServerSentEvent(event="event", data=event, id=str(event.id))
             after = event.id
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(_POLL_INTERVAL_S)

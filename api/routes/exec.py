@@ -1,22 +1,22 @@
-"""Commands that run where a component runs: whoever made a program may want something typed there."""
+"""Routes that run a command in a component's instance."""
 
 from collections.abc import Sequence
 
 from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 from pydantic import ValidationError
 
-from api.context import Services
-from api.deps import Given
-from api.errors import refusals
-from api.routes.logs import instances_of
-from api.schemas.requests import AttendedBody, CommandBody
-from api.streaming.exec_websocket import refuse, sit
-from api.validation.references import not_running
+from api.context import ApiContext
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.routes.logs import find_instances
+from api.schemas.requests import ExecBody, InteractiveExecBody
+from api.streaming.exec_websocket import close_with_error, relay_exec
+from api.validation.references import not_running_error
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName
-from iarnet.models.instance import Executed
-from iarnet.providers.base import Execution
-from iarnet.providers.exec_result import ended
+from iarnet.models.instance import ExecResult
+from iarnet.providers.base import ExecSession
+from iarnet.providers.exec_result import collect_exec_result
 
 router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
 
@@ -24,41 +24,48 @@ router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["lo
 @router.post(
     "/exec",
     operation_id="execute",
-    summary="Run a command in one instance of a component, and return what it printed",
-    responses=refusals(NotFound, Conflict, ProviderUnavailable),
+    summary="Run a command in a component",
+    responses=error_responses(NotFound, Conflict, ProviderUnavailable),
 )
-async def execute(app: AppName, component: ComponentName, body: CommandBody, given: Given) -> Executed:
-    """Each request runs it once more. The answer comes with its end.
+async def exec_command(app: AppName, component: ComponentName, body: ExecBody, context: ContextDep) -> ExecResult:
+    """Run a command in one instance and return its output and exit code when it exits. Not idempotent.
 
-    As a WebSocket, the same path passes on what it prints at once, and takes what it reads:
-    `iarnet/runtime/exec_protocol.py` says how.
+    A WebSocket on the same path streams input and output; see `iarnet/runtime/exec_protocol.py`.
     """
-    done = await ended(await _running(given, app, component, body.command))
-    return done.model_copy(update={"output": given.secrets.redact(done.output)})
+    result = await collect_exec_result(await _start_exec_session(context, app, component, body.command))
+    return result.model_copy(update={"output": context.secrets.redact(result.output)})
 
 
 @router.websocket("/exec")
-async def attend(socket: WebSocket, app: AppName, component: ComponentName, given: Given) -> None:
-    """What it prints may be a database that is to be kept: it is passed on as it is, with secrets that are in it."""
+async def exec_interactive(socket: WebSocket, app: AppName, component: ComponentName, context: ContextDep) -> None:
+    """Run a command interactively. Output is not redacted, because it may be data such as a database dump."""
     await socket.accept()
     try:
-        # No part of the address, which the log has.
-        told = AttendedBody.model_validate_json(await socket.receive_text())
-        running = await _running(given, app, component, told.command, reads=told.reads, terminal=told.terminal)
+        # The command is sent as a message, because URLs are logged.
+        body = InteractiveExecBody.model_validate_json(await socket.receive_text())
+        exec_session = await _start_exec_session(
+            context, app, component, body.command, reads=body.reads, terminal=body.terminal
+        )
     except WebSocketDisconnect:
         return None
     except ValidationError as error:
-        return await refuse(socket, InvalidInput(str(error), where="the first message"))
+        return await close_with_error(socket, InvalidInput(str(error), where="first message"))
     except Exception as error:
-        return await refuse(socket, error)
-    return await sit(socket, running)
+        return await close_with_error(socket, error)
+    return await relay_exec(socket, exec_session)
 
 
-async def _running(
-    given: Services, app: str, component: str, command: Sequence[str], *, reads: bool = False, terminal: bool = False
-) -> Execution:
-    running = [i for i in await instances_of(given.store, app, component) if i.state == "running"]
+async def _start_exec_session(
+    context: ApiContext,
+    app: str,
+    component: str,
+    command: Sequence[str],
+    *,
+    reads: bool = False,
+    terminal: bool = False,
+) -> ExecSession:
+    running = [i for i in await find_instances(context.store, app, component) if i.state == "running"]
     if not running:
-        raise not_running(app, component)
-    provider = given.providers.get(running[0].provider_id)
-    return await provider.execute(running[0].name, command, reads=reads, terminal=terminal)
+        raise not_running_error(app, component)
+    provider = context.providers.get(running[0].provider_id)
+    return await provider.execute(running[0].name, command, stdin=reads, tty=terminal)

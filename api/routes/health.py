@@ -1,4 +1,4 @@
-"""Is the node well? The one route that needs no token, so it tells nothing else."""
+"""Health check route. It needs no token, so it reveals nothing but the status."""
 
 from datetime import timedelta
 from typing import Literal
@@ -6,43 +6,49 @@ from typing import Literal
 from fastapi import APIRouter, Response
 from pydantic import Field
 
-from api.deps import Given
+from api.deps import ContextDep
 from iarnet.models.base import Value
 
 router = APIRouter(tags=["node"])
 
-Check = Literal["ok", "unreachable"]
+DependencyStatus = Literal["ok", "unreachable"]
 
 
-class Health(Value):
+class NodeHealth(Value):
+    """Status of the node and of each dependency."""
+
     status: Literal["ok", "degraded"]
-    checks: dict[str, Check] = Field(examples=[{"store": "ok", "temporal": "ok"}])
+    checks: dict[str, DependencyStatus] = Field(examples=[{"store": "ok", "temporal": "ok"}])
 
 
 @router.get(
     "/api/health",
     operation_id="getHealth",
-    summary="Whether the node and what it needs are well; open to all",
-    responses={503: {"model": Health, "description": "something that the node needs does not answer"}},
+    summary="Check node health",
+    responses={503: {"model": NodeHealth, "description": "A dependency is unreachable."}},
 )
-async def health(given: Given, response: Response) -> Health:
-    checks: dict[str, Check] = {"store": await _store(given), "temporal": await _temporal(given)}
-    well = all(check == "ok" for check in checks.values())
-    response.status_code = 200 if well else 503
-    return Health(status="ok" if well else "degraded", checks=checks)
+async def get_health(context: ContextDep, response: Response) -> NodeHealth:
+    """Check the store and Temporal. No token is required."""
+    checks: dict[str, DependencyStatus] = {
+        "store": await _check_store(context),
+        "temporal": await _check_temporal(context),
+    }
+    healthy = all(check == "ok" for check in checks.values())
+    response.status_code = 200 if healthy else 503
+    return NodeHealth(status="ok" if healthy else "degraded", checks=checks)
 
 
-async def _store(given: Given) -> Check:
+async def _check_store(context: ContextDep) -> DependencyStatus:
     try:
-        await given.store.providers.registrations()
+        await context.store.providers.list_registrations()
     except Exception:
         return "unreachable"
     return "ok"
 
 
-async def _temporal(given: Given) -> Check:
+async def _check_temporal(context: ContextDep) -> DependencyStatus:
     try:
-        well = await given.temporal.service_client.check_health(timeout=timedelta(seconds=3))
+        healthy = await context.temporal.service_client.check_health(timeout=timedelta(seconds=3))
     except Exception:
         return "unreachable"
-    return "ok" if well else "unreachable"
+    return "ok" if healthy else "unreachable"

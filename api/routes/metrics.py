@@ -1,13 +1,12 @@
-"""What goes through the gateway, for Prometheus."""
+"""Prometheus scrape endpoint for gateway traffic."""
 
 import asyncio
 
 from fastapi import APIRouter
 from fastapi.responses import PlainTextResponse
 
-from api.deps import Given
-from api.errors import refusals
-from api.views.prometheus import CONTENT_TYPE, exposition
+from api.deps import ContextDep
+from api.errors import error_responses
 from iarnet.errors import GatewayError
 
 router = APIRouter(tags=["node"])
@@ -16,15 +15,18 @@ router = APIRouter(tags=["node"])
 @router.get(
     "/metrics",
     operation_id="getMetrics",
-    summary="Requests, errors, durations, bytes and connections, for Prometheus",
+    summary="Get Prometheus metrics",
     response_class=PlainTextResponse,
-    responses=refusals(),
+    responses=error_responses(),
 )
-async def metrics(given: Given) -> PlainTextResponse:
-    """Of every component and added route that the gateway of this node has led somebody to."""
+async def get_metrics(context: ContextDep) -> PlainTextResponse:
+    """Return request, error, latency, byte and connection metrics per component and user-defined route."""
+    # Imported lazily: the Prometheus client would add about 70 ms to every node's startup.
+    from api.views.prometheus import METRICS_CONTENT_TYPE, render_metrics
+
     try:
-        traffic, up = (await given.gateway.traffic(), True) if given.gateway else ([], False)
+        traffic, up = (await context.gateway.traffic_stats(), True) if context.gateway else ([], False)
     except GatewayError:
         traffic, up = [], False
-    text = await asyncio.to_thread(exposition, traffic, up=up)
-    return PlainTextResponse(text, media_type=CONTENT_TYPE)
+    text = await asyncio.to_thread(render_metrics, traffic, up=up)
+    return PlainTextResponse(text, media_type=METRICS_CONTENT_TYPE)

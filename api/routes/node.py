@@ -1,18 +1,18 @@
-"""This node."""
+"""Route that describes this node."""
 
 from importlib.metadata import version
 
 from fastapi import APIRouter
 
-from api.deps import Given
-from api.errors import refusals
-from iarnet.models.base import Time, Value
+from api.deps import ContextDep
+from api.errors import error_responses
+from iarnet.models.base import Timestamp, Value
 
-router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=refusals())
+router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_responses())
 
 
-class Node(Value):
-    """`owner`: the label `iarnet.owner` of what it makes; `temporal_ui`: where runs can be looked at, or empty."""
+class NodeInfo(Value):
+    """Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty."""
 
     node: str
     owner: str
@@ -20,17 +20,18 @@ class Node(Value):
     namespace: str
     task_queue: str
     temporal_ui: str
-    time: Time
+    time: Timestamp
 
 
-@router.get("", operation_id="getNode", summary="Who this node is")
-async def node(given: Given) -> Node:
-    return Node(
-        node=given.node,
-        owner=given.owner,
+@router.get("", operation_id="getNode", summary="Get node information")
+async def get_node(context: ContextDep) -> NodeInfo:
+    """Return the node's identity, version and current time."""
+    return NodeInfo(
+        node=context.node,
+        owner=context.owner,
         version=version("iarnet"),
-        namespace=given.namespace,
-        task_queue=given.task_queue,
-        temporal_ui=given.temporal_ui,
-        time=given.clock(),
+        namespace=context.namespace,
+        task_queue=context.task_queue,
+        temporal_ui=context.temporal_ui,
+        time=context.clock(),
     )

@@ -1,10 +1,10 @@
-"""Where things run."""
+"""Routes that manage providers and report their capacity."""
 
 from fastapi import APIRouter, Response
 from pydantic import Field
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
@@ -18,20 +18,22 @@ from iarnet.models.resources import Resources
 router = APIRouter(prefix="/api/v1", tags=["providers"])
 
 
-class ProvidersView(Value):
-    """`providers` as they were last seen; `registrations` are those that a user connected."""
+class ProviderList(Value):
+    """The last known state of all `providers`, and the `registrations` that users added."""
 
     providers: list[ProviderState]
     registrations: list[ProviderRegistration]
 
 
 class ProviderAdded(Value):
+    """A registered provider and the result of its first health check."""
+
     id: str = Field(examples=["rack-2"])
     health: ProviderHealth
 
 
 class CapacityView(Value):
-    """Over all providers that answer. `reserved` is what our own instances and plans have claimed."""
+    """Capacity summed over active providers. `reserved` is claimed by IARNet's instances and plans."""
 
     total: Resources
     used: Resources
@@ -39,68 +41,77 @@ class CapacityView(Value):
     reserved: Resources
 
 
-@router.get("/providers", operation_id="listProviders", summary="All providers", responses=refusals())
-async def list_providers(given: Given) -> ProvidersView:
-    rows = given.store.providers
-    return ProvidersView(providers=await rows.states(), registrations=await rows.registrations())
+@router.get("/providers", operation_id="listProviders", summary="List providers", responses=error_responses())
+async def list_providers(context: ContextDep) -> ProviderList:
+    """Return all providers and registrations."""
+    rows = context.store.providers
+    return ProviderList(providers=await rows.list_states(), registrations=await rows.list_registrations())
 
 
 @router.post(
     "/providers",
     operation_id="addProvider",
-    summary="Connect a provider",
+    summary="Add a provider",
     status_code=201,
-    responses=refusals(AlreadyExists, NotFound, ProviderRefused, ProviderUnavailable),
+    responses=error_responses(AlreadyExists, NotFound, ProviderRefused, ProviderUnavailable),
 )
-async def add_provider(body: ProviderRegistration, given: Given, response: Response) -> ProviderAdded:
-    health = await given.add_provider(body)
+async def add_provider(body: ProviderRegistration, context: ContextDep, response: Response) -> ProviderAdded:
+    """Register a provider and connect to it."""
+    health = await context.add_provider(body)
     response.headers["Location"] = f"/api/v1/providers/{body.id}"
     return ProviderAdded(id=body.id, health=health)
 
 
 @router.get(
-    "/providers/{provider_id}", operation_id="getProvider", summary="One provider", responses=refusals(NotFound)
+    "/providers/{provider_id}",
+    operation_id="getProvider",
+    summary="Get a provider",
+    responses=error_responses(NotFound),
 )
-async def get_provider(provider_id: PlainText, given: Given) -> ProviderState:
-    found = next((s for s in await given.store.providers.states() if s.info.id == provider_id), None)
+async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderState:
+    """Return a provider's last known state."""
+    found = next((s for s in await context.store.providers.list_states() if s.info.id == provider_id), None)
     if found is None:
-        hint = "iarnet providers ls shows them"
-        raise NotFound(f"there is no provider {provider_id!r}", where=provider_id, hint=hint)
+        hint = "List providers with `iarnet providers ls`."
+        raise NotFound(f"Provider {provider_id!r} not found.", where=provider_id, hint=hint)
     return found
 
 
 @router.delete(
     "/providers/{provider_id}",
     operation_id="removeProvider",
-    summary="Disconnect a provider",
+    summary="Remove a provider",
     status_code=204,
-    responses=refusals(NotFound, Conflict),
+    responses=error_responses(NotFound, Conflict),
 )
-async def remove_provider(provider_id: PlainText, given: Given) -> None:
-    await given.remove_provider(provider_id)
+async def remove_provider(provider_id: PlainText, context: ContextDep) -> None:
+    """Disconnect a provider and delete its registration."""
+    await context.remove_provider(provider_id)
 
 
 @router.post(
     "/providers/{provider_id}/test",
     operation_id="testProvider",
-    summary="Does it answer, how fast, and what is wrong if not",
-    responses=refusals(NotFound),
+    summary="Test a provider",
+    responses=error_responses(NotFound),
 )
-async def test_provider(provider_id: PlainText, given: Given) -> ProviderHealth:
+async def test_provider(provider_id: PlainText, context: ContextDep) -> ProviderHealth:
+    """Check a provider now and return its latency, or the reason why it is unreachable."""
     try:
-        provider = given.providers.get(provider_id)
+        provider = context.providers.get(provider_id)
     except NotFound:
-        health = (await get_provider(provider_id, given)).health
+        health = (await get_provider(provider_id, context)).health
         if not health.problem:
             raise
-        return health  # it could not be connected when the node started: why is known
-    return await provider.check()
+        return health  # the recorded reason why connecting failed at startup
+    return await provider.check_health()
 
 
-@router.get("/capacity", operation_id="getCapacity", summary="What all providers have together", responses=refusals())
-async def capacity(given: Given) -> CapacityView:
-    states = [s for s in await given.store.providers.states() if s.status == "active"]
-    reserved = await given.store.ledger.reserved()
+@router.get("/capacity", operation_id="getCapacity", summary="Get total capacity", responses=error_responses())
+async def get_capacity(context: ContextDep) -> CapacityView:
+    """Return the total, used, available and reserved capacity of all active providers."""
+    states = [s for s in await context.store.providers.list_states() if s.status == "active"]
+    reserved = await context.store.ledger.sum_reserved()
     return CapacityView(
         total=sum((s.capacity.total for s in states), Resources()),
         used=sum((s.capacity.used for s in states), Resources()),

@@ -1,85 +1,91 @@
-"""What is there against what is known: finding what differs, and putting it right."""
+"""Routes that detect and repair drift between the store and the providers."""
 
 import asyncio
 from collections.abc import Sequence
 
 from fastapi import APIRouter
 
-from api.deps import Given, Start, Watch
-from api.errors import refusals
-from api.runs.starter import Starter
-from api.runs.status import Runs
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.runs.starter import WorkflowStarter
+from api.runs.status import RunMonitor
 from api.schemas.requests import PlainText, ReconcileBody
 from iarnet.errors import NotFound, PrerequisiteMissing, ProviderError
 from iarnet.models.base import Value
 from iarnet.models.provider import ProviderState
-from iarnet.models.reconciliation import ProviderReport, Reconciliation
-from iarnet.store.base import ProviderRows
+from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
+from iarnet.store.base import ProviderRepository
 
 router = APIRouter(prefix="/api/v1/reconciliation", tags=["providers"])
 
 
 class ReconciliationView(Value):
-    """One report for each provider."""
+    """One drift report per provider."""
 
-    providers: list[ProviderReport]
+    providers: list[ProviderDriftReport]
 
 
 @router.get(
     "",
     operation_id="planReconciliation",
-    summary="What on the providers is not as it should be, and what would be done about it",
-    responses=refusals(NotFound, PrerequisiteMissing),
+    summary="Plan a reconciliation",
+    responses=error_responses(NotFound, PrerequisiteMissing),
 )
-async def plan(
-    given: Given, start: Start, watch: Watch, provider: PlainText = "", remove_volumes: bool = False
+async def plan_reconciliation(
+    context: ContextDep, starter: StarterDep, runs: RunsDep, provider: PlainText = "", remove_volumes: bool = False
 ) -> ReconciliationView:
-    states = await _asked(given.store.providers, provider)
-    order = Reconciliation(provider_id="", dry_run=True, remove_volumes=remove_volumes)
-    return await _carried_out(order, states, start, watch)
+    """Report drift and the actions that would repair it, without changing anything."""
+    states = await _select_providers(context.store.providers, provider)
+    request = ReconcileRequest(provider_id="", dry_run=True, remove_volumes=remove_volumes)
+    return await _reconcile_all(request, states, starter, runs)
 
 
 @router.post(
     "",
     operation_id="reconcile",
-    summary="Put right what on the providers is not as it should be",
-    responses=refusals(NotFound, PrerequisiteMissing),
+    summary="Reconcile providers",
+    responses=error_responses(NotFound, PrerequisiteMissing),
 )
-async def reconcile(
-    given: Given, start: Start, watch: Watch, body: ReconcileBody = ReconcileBody()
+async def reconcile_providers(
+    context: ContextDep, starter: StarterDep, runs: RunsDep, body: ReconcileBody = ReconcileBody()
 ) -> ReconciliationView:
-    states = await _asked(given.store.providers, body.provider_id)
-    return await _carried_out(
-        Reconciliation(provider_id="", remove_volumes=body.remove_volumes), states, start, watch
+    """Repair drift and report the outcome of each action."""
+    states = await _select_providers(context.store.providers, body.provider_id)
+    return await _reconcile_all(
+        ReconcileRequest(provider_id="", remove_volumes=body.remove_volumes), states, starter, runs
     )
 
 
-async def _asked(rows: ProviderRows, provider_id: str) -> list[ProviderState]:
-    """All, or the one that is named. Raises `NotFound`."""
-    states = await rows.states()
+async def _select_providers(rows: ProviderRepository, provider_id: str) -> list[ProviderState]:
+    """Return the specified provider, or all if `provider_id` is empty. Raises `NotFound`."""
+    states = await rows.list_states()
     found = [state for state in states if provider_id in ("", state.info.id)]
     if provider_id and not found:
-        hint = "iarnet providers ls shows them"
-        raise NotFound(f"there is no provider {provider_id!r}", where=provider_id, hint=hint)
+        hint = "List providers with `iarnet providers ls`."
+        raise NotFound(f"Provider {provider_id!r} not found.", where=provider_id, hint=hint)
     return found
 
 
-async def _carried_out(
-    order: Reconciliation, states: Sequence[ProviderState], start: Starter, watch: Runs
+async def _reconcile_all(
+    request: ReconcileRequest, states: Sequence[ProviderState], starter: WorkflowStarter, runs: RunMonitor
 ) -> ReconciliationView:
-    orders = [order.model_copy(update={"provider_id": state.info.id}) for state in states]
-    reports = [_one(order, state, start, watch) for order, state in zip(orders, states, strict=True)]
+    requests = [request.model_copy(update={"provider_id": state.info.id}) for state in states]
+    reports = [
+        _reconcile_provider(request, state, starter, runs) for request, state in zip(requests, states, strict=True)
+    ]
     return ReconciliationView(providers=list(await asyncio.gather(*reports)))
 
 
-async def _one(order: Reconciliation, state: ProviderState, start: Starter, watch: Runs) -> ProviderReport:
-    """A provider that can't be asked is said to be so, and keeps nothing from the others."""
+async def _reconcile_provider(
+    request: ReconcileRequest, state: ProviderState, starter: WorkflowStarter, runs: RunMonitor
+) -> ProviderDriftReport:
+    """Reconcile one provider. Its errors go into its report, so that they don't affect the other providers."""
     if state.status == "unreachable":
-        problem = state.health.problem or "it does not answer"
-        return ProviderReport(provider_id=order.provider_id, problem=problem, hint=state.health.hint)
+        problem = state.health.problem or "provider is unreachable"
+        return ProviderDriftReport(provider_id=request.provider_id, problem=problem, hint=state.health.hint)
     try:
-        run = await start.reconcile(order)
-        found: ProviderReport = await watch.result(run.workflow_id, run.run_id, ProviderReport)
+        run = await starter.reconcile(request)
+        found: ProviderDriftReport = await runs.result(run.workflow_id, run.run_id, ProviderDriftReport)
     except ProviderError as error:
-        return ProviderReport(provider_id=order.provider_id, problem=error.message, hint=error.hint)
+        return ProviderDriftReport(provider_id=request.provider_id, problem=error.message, hint=error.hint)
     return found

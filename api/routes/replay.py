@@ -1,9 +1,9 @@
-"""Would today's code do what a recorded run did?"""
+"""Route that checks a recorded workflow run for nondeterminism."""
 
 from fastapi import APIRouter
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.requests import ReplayBody
 from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.workflow_io import ReplayReport
@@ -14,8 +14,9 @@ router = APIRouter(prefix="/api/v1", tags=["runs"])
 @router.post(
     "/replay",
     operation_id="replayRun",
-    summary="Replay a run's history against today's code and report any difference",
-    responses=refusals(NotFound, PrerequisiteMissing),
+    summary="Replay a run",
+    responses=error_responses(NotFound, PrerequisiteMissing),
 )
-async def replay(body: ReplayBody, given: Given) -> ReplayReport:
-    return await given.replay(body.workflow_id, body.run_id)
+async def replay_run(body: ReplayBody, context: ContextDep) -> ReplayReport:
+    """Replay a run's history against the current code and report any difference."""
+    return await context.replay(body.workflow_id, body.run_id)

@@ -1,4 +1,4 @@
-"""What is in a repository, without importing it."""
+"""Route that analyzes a repository without importing it."""
 
 import asyncio
 
@@ -6,12 +6,12 @@ from fastapi import APIRouter
 from fastapi.responses import JSONResponse
 from pydantic import Field
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import PlainText, SecretName, git_source
-from api.validation.references import check_credential
-from iarnet.analysis.document import document
+from api.schemas.requests import PlainText, SecretName, build_git_source
+from api.validation.references import check_credential_exists
+from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import (
     AccessDenied,
     InvalidComponent,
@@ -28,11 +28,11 @@ from iarnet.models.base import Value
 
 router = APIRouter(prefix="/api/v1/analyses", tags=["analysis"])
 
-PATIENCE_S = 300.0
+_ANALYSIS_TIMEOUT_S = 300.0
 
 
 class AnalysisBody(Value):
-    """`ref`: branch, tag or commit; `credential` names a stored secret; `subdir` is a folder of the repository."""
+    """Repository to analyze. `ref` is a branch, tag or commit; `credential` names a stored secret."""
 
     url: str = Field(min_length=1, max_length=2048, examples=["https://github.com/user/shop.git"])
     ref: str = Field(default="", max_length=255, examples=["main"])
@@ -43,20 +43,20 @@ class AnalysisBody(Value):
 @router.post(
     "",
     operation_id="analyzeRepository",
-    summary="Find the components of a repository, without importing it",
+    summary="Analyze a repository",
     response_model=AnalysisDocument,
-    responses=refusals(
+    responses=error_responses(
         *(InvalidUrl, InvalidComponent, NothingToRun, NotFound, PrerequisiteMissing),
         *(RepositoryNotFound, RefNotFound, AccessDenied, SourceTooLarge, SourceError),
     ),
 )
-async def analyze(body: AnalysisBody, given: Given) -> JSONResponse:
-    """Nothing is stored, so there is no run to follow: the answer is the analysis."""
-    git = git_source(body.url, body.ref, body.credential, body.subdir)
-    await check_credential(given.secrets, body.credential)
+async def analyze_repository(body: AnalysisBody, context: ContextDep) -> JSONResponse:
+    """Detect a repository's components and return the analysis directly. Nothing is stored."""
+    git = build_git_source(body.url, body.ref, body.credential, body.subdir)
+    await check_credential_exists(context.secrets, body.credential)
     try:
-        async with asyncio.timeout(PATIENCE_S):
-            return JSONResponse(document(await given.analyze(git)))
+        async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
+            return JSONResponse(analysis_to_json(await context.analyze(git)))
     except TimeoutError:
-        hint = f"import it, which takes as long as it takes: iarnet import {body.url}"
-        raise PrerequisiteMissing("the analysis is not done yet", where=body.url, hint=hint) from None
+        hint = f"Import the repository, which has no such timeout: `iarnet import {body.url}`."
+        raise PrerequisiteMissing("The analysis timed out.", where=body.url, hint=hint) from None

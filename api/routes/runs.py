@@ -1,17 +1,18 @@
-"""Following a run of a workflow."""
+"""Routes that report the progress of a workflow run."""
 
 from collections.abc import AsyncIterator
 from typing import Annotated
 
 from fastapi import APIRouter, Path
 from fastapi.responses import StreamingResponse
+from fastapi.sse import ServerSentEvent
 
-from api.deps import Watch
-from api.errors import refusals
+from api.deps import RunsDep
+from api.errors import error_responses
 from api.runs.status import RunEnd
-from api.streaming.sse import Message, stream, streaming
+from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound, PrerequisiteMissing
-from iarnet.models.workflow_io import Progress
+from iarnet.models.deployment import DeploymentProgress
 
 router = APIRouter(prefix="/api/v1/runs/{workflow_id}/{run_id}", tags=["runs"])
 
@@ -22,26 +23,30 @@ RunId = Annotated[str, Path(pattern=r"^[A-Za-z0-9-]{1,64}$")]
 @router.get(
     "",
     operation_id="getRun",
-    summary="What a run does now, or how it ended",
-    responses=refusals(NotFound, PrerequisiteMissing),
+    summary="Get a run's progress",
+    responses=error_responses(NotFound, PrerequisiteMissing),
 )
-async def progress(workflow_id: WorkflowId, run_id: RunId, watch: Watch) -> Progress:
-    return await watch.progress(workflow_id, run_id)
+async def get_run_progress(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep) -> DeploymentProgress:
+    """Return a run's current progress or final status."""
+    return await runs.progress(workflow_id, run_id)
 
 
 @router.get(
     "/events",
     operation_id="followRun",
-    summary="Each change of a run's progress, until `done`",
+    summary="Follow a run",
     response_class=StreamingResponse,
-    responses=refusals(NotFound, PrerequisiteMissing) | streaming("progress", "done"),
+    responses=error_responses(NotFound, PrerequisiteMissing) | sse_openapi_responses("progress", "done"),
 )
-async def events(workflow_id: WorkflowId, run_id: RunId, watch: Watch) -> StreamingResponse:
-    """`progress` carries a Progress; `done` carries `{progress, result}` and is the last."""
-    await watch.check(workflow_id, run_id)
-    return stream(_told(watch, workflow_id, run_id))
+async def follow_run(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep) -> StreamingResponse:
+    """Stream a run's progress as server-sent events.
+
+    `progress` events carry the progress; the final `done` event carries `{progress, result}`.
+    """
+    await runs.check_exists(workflow_id, run_id)
+    return sse_response(_progress_events(runs, workflow_id, run_id))
 
 
-async def _told(watch: Watch, workflow_id: str, run_id: str) -> AsyncIterator[Message]:
-    async for seen in watch.follow(workflow_id, run_id):
-        yield Message("done" if isinstance(seen, RunEnd) else "progress", seen)
+async def _progress_events(runs: RunsDep, workflow_id: str, run_id: str) -> AsyncIterator[ServerSentEvent]:
+    async for update in runs.follow(workflow_id, run_id):
+        yield ServerSentEvent(event="done" if isinstance(update, RunEnd) else "progress", data=update)

@@ -1,12 +1,12 @@
-"""Sealed values: they come in and never go out."""
+"""Routes that manage secrets. Values are stored encrypted and never returned."""
 
 from fastapi import APIRouter
 from pydantic import Field
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas.requests import SecretBody, SecretName
-from api.views.secret_usage import users_of
+from api.views.secret_usage import find_secret_references
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
 
@@ -14,12 +14,15 @@ router = APIRouter(prefix="/api/v1/secrets", tags=["secrets"])
 
 
 class SecretNames(Value):
+    """List of secret names."""
+
     names: list[str] = Field(examples=[["shop/api-key"]])
 
 
-@router.get("", operation_id="listSecrets", summary="The names of all secrets", responses=refusals())
-async def list_secrets(given: Given) -> SecretNames:
-    return SecretNames(names=await given.secrets.names())
+@router.get("", operation_id="listSecrets", summary="List secrets", responses=error_responses())
+async def list_secrets(context: ContextDep) -> SecretNames:
+    """Return the names of all secrets."""
+    return SecretNames(names=await context.secrets.names())
 
 
 @router.put(
@@ -27,27 +30,29 @@ async def list_secrets(given: Given) -> SecretNames:
     operation_id="putSecret",
     summary="Store a secret",
     status_code=204,
-    responses=refusals(NotFound),  # no route takes a line break
+    responses=error_responses(NotFound),  # a name with a line break matches no route
 )
-async def put_secret(name: SecretName, body: SecretBody, given: Given) -> None:
-    await given.secrets.put(name, body.value)
+async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) -> None:
+    """Create or overwrite a secret."""
+    await context.secrets.put(name, body.value)
 
 
 @router.delete(
     "/{name:path}",
     operation_id="deleteSecret",
-    summary="Forget a secret; with `force`, also one that is used",
+    summary="Delete a secret",
     status_code=204,
-    responses=refusals(NotFound, Conflict),
+    responses=error_responses(NotFound, Conflict),
 )
-async def delete_secret(name: SecretName, given: Given, force: bool = False) -> None:
-    """Deleting takes what is below a name, too, which nobody means who names one secret."""
-    found = await given.secrets.names(name)
+async def delete_secret(name: SecretName, context: ContextDep, force: bool = False) -> None:
+    """Delete a secret; with `force`, even if it is in use."""
+    found = await context.secrets.names(name)
     if name not in found:
-        raise NotFound(f"there is no secret {name!r}", where=name, hint="iarnet secrets ls shows them")
+        raise NotFound(f"Secret {name!r} not found.", where=name, hint="List secrets with `iarnet secrets ls`.")
+    # The store deletes by prefix, which would silently remove nested secrets too.
     if below := [other for other in found if other != name]:
-        raise Conflict(f"there are secrets below {name!r}", where=below[0], hint="delete those first")
-    if not force and (users := await users_of(given.store, name)):
-        hint = f"set them otherwise first, or insist: iarnet secrets rm {name} --force"
-        raise Conflict(f"{name!r} is used by {', '.join(users)}", where=name, hint=hint)
-    await given.secrets.delete(name)
+        raise Conflict(f"Other secrets are nested under {name!r}.", where=below[0], hint="Delete them first.")
+    if not force and (users := await find_secret_references(context.store, name)):
+        hint = f"Remove those references first, or run `iarnet secrets rm {name} --force`."
+        raise Conflict(f"Secret {name!r} is used by {', '.join(users)}.", where=name, hint=hint)
+    await context.secrets.delete(name)

@@ -1,4 +1,4 @@
-"""`CodeAnalysisService`: what the built-in analysis says of a folder of this node."""
+"""`CodeAnalysisService`: runs the built-in analyzer on a directory of this node."""
 
 import asyncio
 from collections.abc import Callable
@@ -7,43 +7,51 @@ from functools import partial
 
 import grpc
 
-from api.rpc import server
-from iarnet.analysis_service.project_paths import Projects
-from iarnet.analysis_service.proto_mapping import response
-from iarnet.models.analysis import Analysis, Warning
+from api.rpc.server import abort_on_error
+from iarnet.analysis_service.project_paths import ProjectPathResolver
+from iarnet.analysis_service.proto_mapping import to_analysis_response
+from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.rpc.analysis_pb2 import CodeAnalysisRequest, CodeAnalysisResponse
-from iarnet.sources.base import Tree
+from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
+from iarnet.sources.base import SourceTree
 
-SERVICE = "CodeAnalysisService"
 _THREADS = 2
 
 
-class CodeAnalysis:
-    """In threads of its own, as whoever asks must not keep the node's from their work."""
+class AnalysisServicer(CodeAnalysisServiceServicer):
+    """Analysis servicer. It has its own thread pool, so that callers can't starve the node's other work."""
 
-    def __init__(self, projects: Projects, analyze: Callable[[Tree], Analysis]) -> None:
+    def __init__(self, projects: ProjectPathResolver, analyze: Callable[[SourceTree], Analysis]) -> None:
         self._projects = projects
         self._analyze = analyze
         self._threads = ThreadPoolExecutor(_THREADS, thread_name_prefix="analysis")
 
-    def handler(self) -> grpc.GenericRpcHandler:
-        return server.service(
-            SERVICE, {"AnalyzeCode": (self._analyze_code, CodeAnalysisRequest, CodeAnalysisResponse)}
-        )
+    async def AnalyzeCode(
+        self, request: CodeAnalysisRequest, context: grpc.aio.ServicerContext
+    ) -> CodeAnalysisResponse:
+        """Analyze `project_path`, with a warning if no component has the expected language or framework."""
+        async with abort_on_error(context):
+            return await self._analyze_code(request)
 
     async def _analyze_code(self, request: CodeAnalysisRequest) -> CodeAnalysisResponse:
         loop = asyncio.get_running_loop()
         tree = await self._projects.tree(request.project_path)
-        found = await loop.run_in_executor(self._threads, partial(self._analyze, tree))
-        told = {"language": request.language, "framework": request.framework}
-        doubts = tuple(_doubt(found, name, value) for name, value in told.items() if not _is_so(found, name, value))
-        return response(found.model_copy(update={"warnings": (*found.warnings, *doubts)}))
+        analysis = await loop.run_in_executor(self._threads, partial(self._analyze, tree))
+        expected = {"language": request.language, "framework": request.framework}
+        mismatches = tuple(
+            _mismatch_warning(analysis, name, value)
+            for name, value in expected.items()
+            if not _matches(analysis, name, value)
+        )
+        return to_analysis_response(analysis.model_copy(update={"warnings": (*analysis.warnings, *mismatches)}))
 
 
-def _is_so(found: Analysis, name: str, value: str) -> bool:
-    return not value or any((getattr(each, name) or "").lower() == value.lower() for each in found.components)
+def _matches(analysis: Analysis, name: str, value: str) -> bool:
+    return not value or any((getattr(each, name) or "").lower() == value.lower() for each in analysis.components)
 
 
-def _doubt(found: Analysis, name: str, value: str) -> Warning:
-    seen = ", ".join(sorted({getattr(each, name) for each in found.components} - {None})) or "none"
-    return Warning(code="not-as-told", message=f"no component has the {name} {value[:100]!r}; found: {seen}")
+def _mismatch_warning(analysis: Analysis, name: str, value: str) -> AnalysisWarning:
+    detected = ", ".join(sorted({getattr(each, name) for each in analysis.components} - {None})) or "none"
+    return AnalysisWarning(
+        code="not-as-told", message=f"No component has the {name} {value[:100]!r}; found: {detected}."
+    )

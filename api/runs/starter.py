@@ -1,4 +1,4 @@
-"""Starting workflows, and speaking to those that run. They are named, not imported: any worker may serve them."""
+"""Starts, updates and cancels workflows. They are referenced by type name, so any worker may run them."""
 
 import asyncio
 import secrets
@@ -25,27 +25,27 @@ from temporalio.common import (
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.options import TASK
+from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
-from iarnet.models.reconciliation import Reconciliation
+from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     ChangeRequest,
     ImportRequest,
     RestartRequest,
-    Started,
+    StartedWorkflow,
 )
 from iarnet.runtime import fault_injection
-from iarnet.store.base import Facts
+from iarnet.store.base import DeploymentRepository
 
-APP = SearchAttributeKey.for_keyword("IarnetApp")
-CAUSE = SearchAttributeKey.for_keyword("IarnetCause")
-NODE = SearchAttributeKey.for_keyword("IarnetNode")
+_APP_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetApp")
+_CAUSE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetCause")
+_NODE_ATTRIBUTE = SearchAttributeKey.for_keyword("IarnetNode")
 RPC_TIMEOUT = timedelta(seconds=10)
-CLOSED_S = 5.0
+_CLOSE_TIMEOUT_S = 5.0
 
 
-EXAMPLE: dict[str, JsonValue] = {
+RUN_EXAMPLE: dict[str, JsonValue] = {
     "workflow_id": "change.shop",
     "run_id": "019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e",
     "url": "http://127.0.0.1:8233/namespaces/iarnet/workflows/change.shop/019a9f6e-5f0a-7c0e-8a57-0d7f3b1c2d4e/history",
@@ -53,55 +53,63 @@ EXAMPLE: dict[str, JsonValue] = {
 }
 
 
-class Accepted(Started):
-    """`url` shows the run in the Temporal web UI; `follow` is where this API tells its progress."""
+class RunAccepted(StartedWorkflow):
+    """A started run. `url` opens it in the Temporal web UI; `follow` is the API path of its progress."""
 
-    model_config = ConfigDict(json_schema_extra={"examples": [EXAMPLE]})
+    model_config = ConfigDict(json_schema_extra={"examples": [RUN_EXAMPLE]})
 
     follow: str
 
 
 @dataclass(frozen=True, kw_only=True)
-class Starter:
+class WorkflowStarter:
+    """Starts the workflows behind the API's routes."""
+
     client: Client
-    facts: Facts
+    deployments: DeploymentRepository
     task_queue: str
     namespace: str
     node: str
     ui: str
 
-    async def import_app(self, request: ImportRequest, ref: str) -> Accepted:
-        """Joins an import of the same ref that runs already: it is the same work."""
-        run_id = import_id(request.app, ref)
-        return await self._join("ImportApp", request, run_id, request.app, f"import {request.app} {ref}".strip())
+    async def import_app(self, request: ImportRequest, ref: str) -> RunAccepted:
+        """Start an import, or join the running import of the same ref."""
+        run_id = import_workflow_id(request.app, ref)
+        return await self._start_or_join(
+            "ImportApp", request, run_id, request.app, f"import {request.app} {ref}".strip()
+        )
 
-    async def analyze_app(self, request: AnalyzeRequest) -> Accepted:
-        """Joins an analysis of the same commit that runs already."""
+    async def analyze_app(self, request: AnalyzeRequest) -> RunAccepted:
+        """Start an analysis, or join the running analysis of the same commit."""
         run_id = f"analyze.{request.app}.{request.commit[:12]}"
-        return await self._join("AnalyzeApp", request, run_id, request.app, f"analyze {request.app}")
+        return await self._start_or_join("AnalyzeApp", request, run_id, request.app, f"analyze {request.app}")
 
-    async def plan(self, request: ChangeRequest) -> Accepted:
+    async def plan(self, request: ChangeRequest) -> RunAccepted:
+        """Start a `PlanChange` workflow."""
         run_id = f"plan.{request.app}.{secrets.token_hex(6)}"
         return await self._start("PlanChange", request, run_id, request.app, request.cause, f"plan {request.app}")
 
-    async def change(self, kind: str, request: ChangeRequest) -> Accepted:
-        """`kind` is `DeployApp`, `StopApp` or `DeleteApp`. Raises `ChangeInProgress`."""
+    async def change(self, kind: str, request: ChangeRequest) -> RunAccepted:
+        """Start a change of `kind` `DeployApp`, `StopApp` or `DeleteApp`. Raises `ChangeInProgress`."""
         run_id, summary = f"change.{request.app}", f"{request.cause} {request.app}"
         while True:
             try:
                 return await self._start(kind, request, run_id, request.app, request.cause, summary)
             except WorkflowAlreadyStartedError as error:
-                if not await self._ends(request.app, error):
-                    raise self._in_progress(request.app, error) from None
+                if not await self._wait_until_closed(request.app, error):
+                    raise self._in_progress_error(request.app, error) from None
 
-    async def _ends(self, app: str, error: WorkflowAlreadyStartedError) -> bool:
-        """Whoever has read that a change has ended may begin the next: its run is closed a moment later."""
-        newest = await self.facts.deployments(app, limit=1)
+    async def _wait_until_closed(self, app: str, error: WorkflowAlreadyStartedError) -> bool:
+        """Wait for a run whose deployment is recorded as finished, and return whether it closed.
+
+        A client that has seen a deployment finish may start the next one just before the run closes.
+        """
+        newest = await self.deployments.list(app, limit=1)
         if not newest or newest[0].run_id != error.run_id or newest[0].status == "running":
             return False
         run = self.client.get_workflow_handle(error.workflow_id, run_id=error.run_id)
         try:
-            async with asyncio.timeout(CLOSED_S):
+            async with asyncio.timeout(_CLOSE_TIMEOUT_S):
                 await run.result()
         except WorkflowFailureError:
             return True
@@ -109,20 +117,21 @@ class Starter:
             return False
         return True
 
-    async def reconcile(self, order: Reconciliation) -> Accepted:
+    async def reconcile(self, request: ReconcileRequest) -> RunAccepted:
+        """Start a `Reconcile` workflow for one provider."""
         handle = await self.client.start_workflow(
             "Reconcile",
-            order,
-            id=f"reconcile.{order.provider_id}.{secrets.token_hex(6)}",
+            request,
+            id=f"reconcile.{request.provider_id}.{secrets.token_hex(6)}",
             task_queue=self.task_queue,
-            static_summary=f"{'compares' if order.dry_run else 'puts right'} {order.provider_id}",
+            static_summary=f"{'check drift on' if request.dry_run else 'reconcile'} {request.provider_id}",
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,
         )
-        return self.accepted(handle.id, handle.result_run_id or "")
+        return self._accepted(handle.id, handle.result_run_id or "")
 
-    async def restart(self, app: str, request: RestartRequest) -> Accepted:
-        """Returns once the watch has accepted it. Raises `Conflict` when the app has no watch."""
+    async def restart(self, app: str, request: RestartRequest) -> RunAccepted:
+        """Request a restart and return once the health watch accepts it. Raises `Conflict` if none runs."""
         handle = self.client.get_workflow_handle(f"watch.{app}")
         try:
             update = await handle.start_update(
@@ -131,34 +140,35 @@ class Starter:
         except RPCError as error:
             if error.status != RPCStatusCode.NOT_FOUND:
                 raise
-            raise Conflict(
-                f"nothing of {app!r} is running", where=app, hint=f"start it first: iarnet start {app}"
-            ) from error
-        return self.accepted(update.workflow_id, update.workflow_run_id or "")
+            raise Conflict(f"Application {app!r} is not running.", where=app, hint=f"iarnet start {app}") from error
+        return self._accepted(update.workflow_id, update.workflow_run_id or "")
 
-    async def cancel(self, app: str) -> Accepted:
-        """Asks the change that runs to stop and compensate. Raises `Conflict` when there is none."""
+    async def cancel(self, app: str) -> RunAccepted:
+        """Cancel the running change, which then rolls back. Raises `Conflict` if there is none."""
         handle = self.client.get_workflow_handle(f"change.{app}")
-        run_id = await self._running(handle)
+        run_id = await self._running_run_id(handle)
         if run_id is None:
-            raise Conflict(f"no change of {app!r} is running", where=app, hint="there is nothing to cancel")
+            raise Conflict(
+                f"Application {app!r} has no deployment in progress.", where=app, hint="There is nothing to cancel."
+            )
         await self.client.get_workflow_handle(handle.id, run_id=run_id).cancel(rpc_timeout=RPC_TIMEOUT)
-        return self.accepted(handle.id, run_id)
+        return self._accepted(handle.id, run_id)
 
-    def accepted(self, workflow_id: str, run_id: str) -> Accepted:
+    def _accepted(self, workflow_id: str, run_id: str) -> RunAccepted:
+        """Build the response for a run, with its web UI and progress links."""
         wid, rid = quote(workflow_id, safe=""), quote(run_id, safe="")
         url = f"{self.ui.rstrip('/')}/namespaces/{quote(self.namespace)}/workflows/{wid}/{rid}/history"
-        return Accepted(
+        return RunAccepted(
             workflow_id=workflow_id, run_id=run_id, url=url if self.ui else "", follow=f"/api/v1/runs/{wid}/{rid}"
         )
 
-    async def _join(self, kind: str, arg: Any, workflow_id: str, app: str, summary: str) -> Accepted:
+    async def _start_or_join(self, kind: str, arg: Any, workflow_id: str, app: str, summary: str) -> RunAccepted:
         try:
             return await self._start(kind, arg, workflow_id, app, "deploy", summary)
         except WorkflowAlreadyStartedError as error:
-            return self.accepted(workflow_id, error.run_id or "")
+            return self._accepted(workflow_id, error.run_id or "")
 
-    async def _start(self, kind: str, arg: Any, workflow_id: str, app: str, cause: str, summary: str) -> Accepted:
+    async def _start(self, kind: str, arg: Any, workflow_id: str, app: str, cause: str, summary: str) -> RunAccepted:
         handle = await self.client.start_workflow(
             kind,
             arg,
@@ -168,39 +178,40 @@ class Starter:
             id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
             search_attributes=self._attributes(app, cause),
             static_summary=summary,
-            task_timeout=TASK,
+            task_timeout=WORKFLOW_TASK_TIMEOUT,
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,
         )
-        fault_injection.reached("run.started")
-        return self.accepted(handle.id, handle.result_run_id or "")
+        fault_injection.crash_if_armed("run.started")
+        return self._accepted(handle.id, handle.result_run_id or "")
 
     def _attributes(self, app: str, cause: str) -> TypedSearchAttributes:
-        pairs = [(APP, app), (CAUSE, cause), (NODE, self.node)]
+        pairs = [(_APP_ATTRIBUTE, app), (_CAUSE_ATTRIBUTE, cause), (_NODE_ATTRIBUTE, self.node)]
         return TypedSearchAttributes([SearchAttributePair(key, value) for key, value in pairs])
 
-    def _in_progress(self, app: str, error: WorkflowAlreadyStartedError) -> ChangeInProgress:
-        run = self.accepted(error.workflow_id, error.run_id or "")
+    def _in_progress_error(self, app: str, error: WorkflowAlreadyStartedError) -> ChangeInProgress:
+        run = self._accepted(error.workflow_id, error.run_id or "")
         return ChangeInProgress(
-            f"another change of {app!r} is running",
+            f"Another change to {app!r} is in progress.",
             where=f"{run.workflow_id}/{run.run_id}",
-            hint=f"wait for it ({run.url or run.follow}) or cancel it: iarnet cancel {app}",
+            hint=f"Wait for it ({run.url or run.follow}), or cancel it with `iarnet cancel {app}`.",
         )
 
-    async def _running(self, handle: WorkflowHandle[Any, Any]) -> str | None:
+    async def _running_run_id(self, handle: WorkflowHandle[Any, Any]) -> str | None:
         try:
-            seen = await handle.describe(rpc_timeout=RPC_TIMEOUT)
+            description = await handle.describe(rpc_timeout=RPC_TIMEOUT)
         except RPCError as error:
             if error.status == RPCStatusCode.NOT_FOUND:
                 return None
             raise
-        return seen.run_id if seen.status == WorkflowExecutionStatus.RUNNING else None
+        return description.run_id if description.status == WorkflowExecutionStatus.RUNNING else None
 
 
-def import_id(app: str, ref: str) -> str:
-    return f"import.{app}.{safe_id(ref) or 'default'}"
+def import_workflow_id(app: str, ref: str) -> str:
+    """Return the workflow ID of the import of an application's ref."""
+    return f"import.{app}.{_sanitize_id(ref) or 'default'}"
 
 
-def safe_id(text: str) -> str:
-    """The text as part of a workflow ID, in which Temporal's HTTP API allows no slash."""
+def _sanitize_id(text: str) -> str:
+    """Replace characters that are unsafe in a workflow ID; Temporal's HTTP API allows no slash."""
     return "".join(c if c.isascii() and (c.isalnum() or c in "._-") else "-" for c in text)

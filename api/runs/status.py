@@ -1,4 +1,4 @@
-"""What a run does now, or how it ended: from the run itself, or from the store once Temporal has forgotten it."""
+"""Progress of workflow runs, read from Temporal or, after its retention period, from the store."""
 
 import asyncio
 from collections.abc import AsyncIterator, Coroutine
@@ -17,20 +17,20 @@ from temporalio.client import (
 from temporalio.exceptions import CancelledError, TerminatedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.errors import failure_of
-from api.errors import understood
+from activities.errors import to_failure
+from api.errors import to_iarnet_error
 from iarnet.errors import NotFound
 from iarnet.models.base import Value
-from iarnet.models.workflow_io import Deployment, DeploymentStatus, Failure, Progress
+from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.store.base import Store
 
-QUERY_TIMEOUT, GLANCE = timedelta(seconds=5), timedelta(seconds=1)
-# A question that meets a run's end makes a worker go through the whole run once more, only to answer it.
-SOON_S, LATER_S = 0.3, 1.0
-# For each component, by which an answer costs more.
-_EACH_S = 0.02
-KINDS = ("import", "analyze", "plan", "change", "watch", "select")
-ENDED = {
+QUERY_TIMEOUT, _QUICK_QUERY_TIMEOUT = timedelta(seconds=5), timedelta(seconds=1)
+# Polling intervals. A query that races with the end of a run makes a worker replay the whole history.
+_MIN_POLL_INTERVAL_S, _MAX_POLL_INTERVAL_S = 0.3, 1.0
+# Added polling interval per component, because each makes a query more expensive.
+_POLL_INTERVAL_PER_COMPONENT_S = 0.02
+_WORKFLOW_ID_PREFIXES = ("import", "analyze", "plan", "change", "watch", "select")
+_CLOSED_STATUSES = {
     WorkflowExecutionStatus.COMPLETED,
     WorkflowExecutionStatus.CANCELED,
     WorkflowExecutionStatus.TERMINATED,
@@ -40,68 +40,77 @@ ENDED = {
 
 
 class RunEnd(Value):
-    """The last event of a run: `result` is what the workflow returned, None when it failed."""
+    """The final event of a run. `result` is the workflow's return value, or None if it failed."""
 
-    progress: Progress
+    progress: DeploymentProgress
     result: Any = None
 
 
 @dataclass(frozen=True, kw_only=True)
-class Runs:
+class RunMonitor:
+    """Queries, follows and awaits workflow runs."""
+
     client: Client
     store: Store
 
-    async def progress(self, workflow_id: str, run_id: str) -> Progress:
-        """Raises `NotFound` when neither Temporal nor the store knows the run."""
-        app = app_of(workflow_id)
+    async def progress(self, workflow_id: str, run_id: str) -> DeploymentProgress:
+        """Return a run's progress. Raises `NotFound` if neither Temporal nor the store has the run."""
+        app = _app_from_workflow_id(workflow_id)
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
-        seen = await self._describe(handle)
-        if seen is None:
-            return await self._remembered(run_id)
-        if seen.status in ENDED:
-            return (await self._ended(handle, app, run_id)).progress
-        return await self._current(handle, app, run_id)
+        description = await self._describe(handle)
+        if description is None:
+            return await self._load_stored(run_id)
+        if description.status in _CLOSED_STATUSES:
+            return (await self._wait_for_end(handle, app, run_id)).progress
+        return await self._query(handle, app, run_id)
 
-    async def current(self, deployment: Deployment) -> Deployment:
-        """With what its run says, while that goes on: the store hears of it in the end."""
+    async def with_live_progress(self, deployment: Deployment) -> Deployment:
+        """Add live progress to a running deployment; the store records progress only at the end."""
         if deployment.status != "running":
             return deployment
         handle = self.client.get_workflow_handle(deployment.workflow_id, run_id=deployment.run_id)
-        progress = await self._current(handle, deployment.app, deployment.run_id, GLANCE)
+        progress = await self._query(handle, deployment.app, deployment.run_id, _QUICK_QUERY_TIMEOUT)
         return deployment.model_copy(update={"progress": progress})
 
-    async def check(self, workflow_id: str, run_id: str) -> None:
-        """Raises `NotFound` when neither Temporal nor the store knows the run."""
-        app_of(workflow_id)
+    async def check_exists(self, workflow_id: str, run_id: str) -> None:
+        """Raise `NotFound` if neither Temporal nor the store has the run."""
+        _app_from_workflow_id(workflow_id)
         if await self._describe(self.client.get_workflow_handle(workflow_id, run_id=run_id)) is None:
-            await self._remembered(run_id)
+            await self._load_stored(run_id)
 
-    async def follow(self, workflow_id: str, run_id: str) -> AsyncIterator[Progress | RunEnd]:
-        """Each change of the progress once, then the end. Looks often while things change, seldom while not.
+    async def follow(self, workflow_id: str, run_id: str) -> AsyncIterator[DeploymentProgress | RunEnd]:
+        """Yield each distinct progress value, then a `RunEnd`.
 
-        Not at once: each look is a question to the run, which has better things to do when it begins.
+        Polling backs off while nothing changes. The first query is delayed, so that it does not slow down the run's
+        start.
         """
-        app = app_of(workflow_id)
+        app = _app_from_workflow_id(workflow_id)
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
-        ended = asyncio.ensure_future(self._ended(handle, app, run_id))
-        last, pause = None, SOON_S
+        ended = asyncio.ensure_future(self._wait_for_end(handle, app, run_id))
+        last, pause = None, _MIN_POLL_INTERVAL_S
         try:
             while not (await asyncio.wait({ended}, timeout=pause))[0]:
-                now = await _unless(ended, self._current(handle, app, run_id))
-                pause = min(LATER_S, pause * 1.5)
+                now = await _query_unless_ended(ended, self._query(handle, app, run_id))
+                pause = min(_MAX_POLL_INTERVAL_S, pause * 1.5)
                 if now and now != last:
                     yield now
-                    last, pause = now, min(LATER_S, max(SOON_S, _EACH_S * len(now.components)))
+                    last, pause = (
+                        now,
+                        min(
+                            _MAX_POLL_INTERVAL_S,
+                            max(_MIN_POLL_INTERVAL_S, _POLL_INTERVAL_PER_COMPONENT_S * len(now.components)),
+                        ),
+                    )
             yield await ended
         finally:
             ended.cancel()
 
     async def result(self, workflow_id: str, run_id: str, kind: type[Any]) -> Any:
-        """Waits for the end. Raises the error that the run ended with."""
+        """Wait for a run and return its result as `kind`. Raises the error that the run failed with."""
         try:
             return await self.client.get_workflow_handle(workflow_id, run_id=run_id, result_type=kind).result()
         except WorkflowFailureError as error:
-            raise understood(error) from error
+            raise to_iarnet_error(error) from error
 
     async def _describe(self, handle: WorkflowHandle[Any, Any]) -> WorkflowExecutionDescription | None:
         try:
@@ -111,72 +120,76 @@ class Runs:
                 return None
             raise
 
-    async def _current(
-        self, handle: WorkflowHandle[Any, Any], app: str, run_id: str, within: timedelta = QUERY_TIMEOUT
-    ) -> Progress:
-        """While no worker answers, what the store remembers is the best there is."""
+    async def _query(
+        self, handle: WorkflowHandle[Any, Any], app: str, run_id: str, query_timeout: timedelta = QUERY_TIMEOUT
+    ) -> DeploymentProgress:
+        """Query the run, falling back to the stored progress while no worker responds."""
         try:
-            found: Progress = await handle.query("progress", result_type=Progress, rpc_timeout=within)
+            found: DeploymentProgress = await handle.query(
+                "progress", result_type=DeploymentProgress, rpc_timeout=query_timeout
+            )
         except (WorkflowQueryFailedError, RPCError):
-            deployment = await self.store.facts.run(run_id)
-            return _of(deployment) if deployment else Progress(app=app)
-        return await self._with_output(found, run_id)
+            deployment = await self.store.deployments.find_by_run(run_id)
+            return _stored_progress(deployment) if deployment else DeploymentProgress(app=app)
+        return await self._with_build_output(found, run_id)
 
-    async def _with_output(self, progress: Progress, run_id: str) -> Progress:
-        """With what each build has printed last."""
+    async def _with_build_output(self, progress: DeploymentProgress, run_id: str) -> DeploymentProgress:
+        """Add the last output line of each running build."""
         building = {c.component for c in progress.components if c.phase == "building"}
-        deployment = await self.store.facts.run(run_id) if building else None
+        deployment = await self.store.deployments.find_by_run(run_id) if building else None
         if deployment is None:
             return progress
-        said = await self.store.facts.last_lines(progress.app, deployment.started_at)
+        last_lines = await self.store.events.get_last_build_lines(progress.app, deployment.started_at)
         rows = [
-            c.model_copy(update={"output": said.get(c.component, "")}) if c.component in building else c
+            c.model_copy(update={"output": last_lines.get(c.component, "")}) if c.component in building else c
             for c in progress.components
         ]
         return progress.model_copy(update={"components": tuple(rows)})
 
-    async def _ended(self, handle: WorkflowHandle[Any, Any], app: str, run_id: str) -> RunEnd:
-        """Waits for it."""
+    async def _wait_for_end(self, handle: WorkflowHandle[Any, Any], app: str, run_id: str) -> RunEnd:
+        """Wait for the run to end and return its final event."""
         status: DeploymentStatus = "succeeded"
-        failure: Failure | None = None
+        failure: DeploymentFailure | None = None
         result: Any = None
         try:
             result = await handle.result()
         except WorkflowFailureError as error:
             status = "cancelled" if isinstance(error.cause, CancelledError | TerminatedError) else "failed"
-            failure = failure_of(understood(error))
-        deployment = await self.store.facts.run(run_id)
-        progress = _of(deployment) if deployment else Progress(app=app)
+            failure = to_failure(to_iarnet_error(error))
+        deployment = await self.store.deployments.find_by_run(run_id)
+        progress = _stored_progress(deployment) if deployment else DeploymentProgress(app=app)
         if progress.status == "running":
             progress = progress.model_copy(update={"status": status})
         return RunEnd(progress=progress.model_copy(update={"failure": progress.failure or failure}), result=result)
 
-    async def _remembered(self, run_id: str) -> Progress:
-        deployment = await self.store.facts.run(run_id)
+    async def _load_stored(self, run_id: str) -> DeploymentProgress:
+        deployment = await self.store.deployments.find_by_run(run_id)
         if deployment is None:
-            raise NotFound("there is no such run", where=run_id, hint="finished runs are kept for 30 days")
-        return _of(deployment)
+            raise NotFound("Run not found.", where=run_id, hint="Finished runs are retained for 30 days.")
+        return _stored_progress(deployment)
 
 
-async def _unless(ended: asyncio.Future[Any], question: Coroutine[Any, Any, Progress]) -> Progress | None:
-    """The answer; none when the run ends first, as then the question takes longer than it is worth."""
-    asking = asyncio.ensure_future(question)
+async def _query_unless_ended(
+    ended: asyncio.Future[Any], query: Coroutine[Any, Any, DeploymentProgress]
+) -> DeploymentProgress | None:
+    """Return the query's result, or None if the run ends first, which makes the query slow and pointless."""
+    task = asyncio.ensure_future(query)
     try:
-        await asyncio.wait({ended, asking}, return_when=asyncio.FIRST_COMPLETED)
-        return None if ended.done() else await asking
+        await asyncio.wait({ended, task}, return_when=asyncio.FIRST_COMPLETED)
+        return None if ended.done() else await task
     finally:
-        asking.cancel()
+        task.cancel()
 
 
-def app_of(workflow_id: str) -> str:
-    """`change.shop` -> `shop`. Raises `NotFound` for what is no workflow of an application."""
+def _app_from_workflow_id(workflow_id: str) -> str:
+    """Return the application of a workflow ID (`change.shop` -> `shop`). Raises `NotFound` for other IDs."""
     kind, _, rest = workflow_id.partition(".")
-    if kind not in KINDS or not rest:
-        raise NotFound("there is no such run", where=workflow_id, hint="run IDs look like `change.APP`")
+    if kind not in _WORKFLOW_ID_PREFIXES or not rest:
+        raise NotFound("Run not found.", where=workflow_id, hint="Workflow IDs have the form `change.APP`.")
     return rest.partition(".")[0]
 
 
-def _of(deployment: Deployment) -> Progress:
-    progress = deployment.progress or Progress(app=deployment.app, revision=deployment.revision)
-    told = {"deployment_id": deployment.id, "status": deployment.status, "failure": deployment.failure}
-    return progress.model_copy(update=told)
+def _stored_progress(deployment: Deployment) -> DeploymentProgress:
+    progress = deployment.progress or DeploymentProgress(app=deployment.app, revision=deployment.revision)
+    stored = {"deployment_id": deployment.id, "status": deployment.status, "failure": deployment.failure}
+    return progress.model_copy(update=stored)

@@ -1,17 +1,17 @@
-"""The documented answer of an analysis with all that follows the documented fields, for the description of the API.
+"""OpenAPI models of the analysis document.
 
-`iarnet.analysis.document` writes it; what is absent there is null here.
+`iarnet.analysis.document` produces the document; fields that it omits are nullable here.
 """
 
 from typing import Literal
 
 from pydantic import ConfigDict, Field, JsonValue
 
-from api.schemas.compat import Requirements
-from iarnet.models.analysis import Evidence, Warning
+from api.schemas.compat import CompatRequirements
+from iarnet.models.analysis import AnalysisWarning, Evidence
 from iarnet.models.base import Value
 from iarnet.models.component import (
-    Build,
+    BuildSpec,
     CircuitBreakerLimits,
     ComponentKind,
     EnvVar,
@@ -20,10 +20,10 @@ from iarnet.models.component import (
     Port,
     Volume,
 )
-from iarnet.models.container import Container, File
+from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.edge import Edge
 
-EXAMPLE: dict[str, JsonValue] = {
+ANALYSIS_EXAMPLE: dict[str, JsonValue] = {
     "tree": "4b825dc642cb6eb9a060e54bf8d69288fbee4904",
     "version": 1,
     "components": [
@@ -54,22 +54,24 @@ EXAMPLE: dict[str, JsonValue] = {
 }
 
 
-class FullRequirements(Requirements):
+class DetectedRequirements(CompatRequirements):
+    """Resource requirements including storage."""
+
     storage: float = Field(description="MiB", examples=[0])
 
 
-class FoundComponent(Value):
-    """Exactly one of `image` and `build` is there."""
+class DetectedComponent(Value):
+    """A detected component. Exactly one of `image` and `build` is set."""
 
     id: str = Field(examples=["order-api"])
-    name: str = Field(description="the id for people", examples=["Order Api"])
+    name: str = Field(description="Display name.", examples=["Order Api"])
     type: ComponentKind = Field(examples=["api"])
     language: str | None = Field(examples=["python"])
     framework: str | None = Field(examples=["fastapi"])
-    requirements: FullRequirements
-    root: str = Field(description="its folder in the repository", examples=["orders"])
+    requirements: DetectedRequirements
+    root: str = Field(description="Directory in the repository.", examples=["orders"])
     image: str | None = None
-    build: Build | None = None
+    build: BuildSpec | None = None
     entrypoint: tuple[str, ...] | None = None
     command: tuple[str, ...] | None = None
     start_command: str | None = Field(default=None, examples=["uvicorn app:app"])
@@ -84,22 +86,26 @@ class FoundComponent(Value):
     capabilities: tuple[str, ...] = ()
     working_dir: str | None = None
     aliases: tuple[str, ...] = ()
-    files: tuple[File, ...] = ()
-    container: Container = Container()
+    files: tuple[ContainerFile, ...] = ()
+    container: ContainerOptions = ContainerOptions()
 
 
-class FoundDag(Value):
+class DetectedDag(Value):
+    """Dependency graph of the detected components."""
+
     edges: tuple[Edge, ...]
 
 
 class AnalysisDocument(Value):
-    """What `iarnet analyze --json` prints; its schema is published as `docs/schemas/analysis.schema.json`."""
+    """Output of `iarnet analyze --json`. Its schema is `docs/schemas/analysis.schema.json`."""
 
-    model_config = ConfigDict(json_schema_extra={"examples": [EXAMPLE]})
+    model_config = ConfigDict(json_schema_extra={"examples": [ANALYSIS_EXAMPLE]})
 
-    tree: str = Field(description="what was read; the same tree always gives the same analysis", examples=["4b825dc"])
+    tree: str = Field(
+        description="Git tree hash. The same tree always yields the same analysis.", examples=["4b825dc"]
+    )
     version: Literal[1]
-    components: tuple[FoundComponent, ...]
-    dag: FoundDag
+    components: tuple[DetectedComponent, ...]
+    dag: DetectedDag
     evidence: tuple[Evidence, ...]
-    warnings: tuple[Warning, ...]
+    warnings: tuple[AnalysisWarning, ...]

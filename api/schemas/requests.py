@@ -1,4 +1,4 @@
-"""What clients send, and the forms of the values in it. Anything else is refused as `InvalidInput`."""
+"""Request bodies and constrained value types. Violations are rejected as `InvalidInput`."""
 
 import re
 from ipaddress import IPv4Address, IPv6Address
@@ -7,76 +7,78 @@ from typing import Annotated
 from pydantic import AfterValidator, BeforeValidator, Field, IPvAnyAddress, StringConstraints, WithJsonSchema
 
 from iarnet.errors import InvalidInput
-from iarnet.models.base import NUMBER, AppName, ComponentName, Flag, Value
+from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, StrictBoolean, Value
 from iarnet.models.domains import CertificateKind
 from iarnet.models.source import GitSource
-from iarnet.models.traffic import Backend, HostName
-from iarnet.models.workflow_io import OnFailure
-from iarnet.sources.url import check_ref, parse_url
+from iarnet.models.traffic import DomainName, RouteBackend
+from iarnet.models.workflow_io import FailurePolicy
+from iarnet.sources.url import parse_repository_url, validate_ref
 
 MAX_ID = 2**31 - 1
-Plain = StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=255)
-PlainText = Annotated[str, Plain]
+_NO_CONTROL_CHARACTERS = StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=255)
+PlainText = Annotated[str, _NO_CONTROL_CHARACTERS]
 SecretName = Annotated[
     str,
     StringConstraints(pattern=r"^[A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*$", max_length=255),
     Field(examples=["shop/api-key"]),
 ]
-SettingKey = Annotated[
+OverrideKey = Annotated[
     str,
     StringConstraints(
         pattern=r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?"
         r"\.(env\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|file\.[A-Za-z0-9][A-Za-z0-9_.-]{0,127}|((health|limits|ejection)\.)?[a-z_]{1,40})$"
     ),
 ]
-SettingValue = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=65_536)]
-SettingMap = Annotated[
-    dict[SettingKey, SettingValue], Field(max_length=1000, examples=[{"web.env.GREETING": "hello"}])
+OverrideValue = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=65_536)]
+OverrideMap = Annotated[
+    dict[OverrideKey, OverrideValue], Field(max_length=1000, examples=[{"web.env.GREETING": "hello"}])
 ]
 SecretMap = Annotated[
-    dict[SettingKey, SecretName], Field(max_length=1000, examples=[{"web.env.API_KEY": "shop/api-key"}])
+    dict[OverrideKey, SecretName], Field(max_length=1000, examples=[{"web.env.API_KEY": "shop/api-key"}])
 ]
-Weight = Annotated[int, Field(ge=1, le=10_000, examples=[100]), NUMBER]
-PortOrFirst = Annotated[int, Field(ge=0, le=65535), NUMBER]
-Token = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$")]
+EndpointWeight = Annotated[int, Field(ge=1, le=10_000, examples=[100]), STRICT_NUMBER]
+PortOrFirst = Annotated[int, Field(ge=0, le=65535), STRICT_NUMBER]
+HttpToken = Annotated[str, StringConstraints(pattern=r"^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,128}$")]
 CookieValue = Annotated[str, StringConstraints(pattern=r"^[!-:<-~]*$", max_length=255)]
 
 
-def _name(text: object) -> object:
-    """As DNS has it: lower case, other letters than a-z encoded (RFC 5891), every part at most 63 bytes."""
+def _normalize_domain(text: object) -> object:
+    """Normalize a domain name: lowercase, IDNA-encoded (RFC 5891), with labels of at most 63 bytes."""
     if not isinstance(text, str):
         return text
     try:
         found = text.strip().removesuffix(".").encode("idna").decode().lower()
     except UnicodeError as error:
-        raise ValueError("must be a name such as shop.example.org") from error
+        raise ValueError("must be a domain name such as shop.example.org") from error
     parts = found.removeprefix("*.").split(".")
     if not all(re.fullmatch(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", part) for part in parts) or parts[-1].isdigit():
-        raise ValueError("must be a name such as shop.example.org")
+        raise ValueError("must be a domain name such as shop.example.org")
     return found
 
 
-# A pattern would say less than is taken: other letters, upper case.
-Name = Annotated[HostName, BeforeValidator(_name), WithJsonSchema({"type": "string", "maxLength": 1000})]
-Pem = Annotated[str, StringConstraints(max_length=100_000)]
+# The JSON schema has no pattern, because uppercase and non-ASCII letters are accepted too.
+NormalizedDomainName = Annotated[
+    DomainName, BeforeValidator(_normalize_domain), WithJsonSchema({"type": "string", "maxLength": 1000})
+]
+PemText = Annotated[str, StringConstraints(max_length=100_000)]
 
 
-def _plain_address(found: IPv4Address | IPv6Address) -> IPv4Address | IPv6Address:
-    """An IPv4 address in the clothes of the other family is still that one; a zone means something here only."""
-    if isinstance(found, IPv6Address) and found.scope_id:
-        raise ValueError("an address without a zone is expected")
-    return (isinstance(found, IPv6Address) and found.ipv4_mapped) or found
+def _normalize_address(address: IPv4Address | IPv6Address) -> IPv4Address | IPv6Address:
+    """Unwrap IPv4-mapped IPv6 addresses, and reject zone IDs, which are meaningful only on one host."""
+    if isinstance(address, IPv6Address) and address.scope_id:
+        raise ValueError("must be an address without a zone ID")
+    return (isinstance(address, IPv6Address) and address.ipv4_mapped) or address
 
 
-Address = Annotated[
+EndpointAddress = Annotated[
     IPvAnyAddress,
-    AfterValidator(_plain_address),
+    AfterValidator(_normalize_address),
     WithJsonSchema({"type": "string", "anyOf": [{"format": "ipv4"}, {"format": "ipv6"}]}),
 ]
 
 
-class AppCreation(Value):
-    """Without `name`, the repository's own. `credential` names a stored secret."""
+class CreateAppBody(Value):
+    """Application to create. `name` defaults to the repository name; `credential` names a stored secret."""
 
     url: str = Field(min_length=1, max_length=2048, examples=["https://github.com/user/shop.git"])
     name: AppName | None = Field(default=None, examples=["shop"])
@@ -87,196 +89,213 @@ class AppCreation(Value):
 
 
 class ImportBody(Value):
-    """What is given here replaces what the app has; the address can't change."""
+    """Replacements for an application's ref and credential. The repository URL can't change."""
 
     ref: str | None = Field(default=None, max_length=255)
     credential: SecretName | None = None
 
 
 class ChangeBody(Value):
-    """`settings` and `secrets` are merged into the app's own: `web.replicas`, `web.env.NAME`."""
+    """Deployment request. `settings` and `secrets` are merged into the application's overrides."""
 
     components: tuple[ComponentName, ...] = Field(default=(), max_length=1000)
-    settings: SettingMap = {}
+    settings: OverrideMap = {}
     secrets: SecretMap = {}
-    on_failure: OnFailure = "auto"
-    fetch: Flag = Field(default=True, description="look for a new commit first")
-
-
-AsBefore = Annotated[OnFailure, Field(description="`auto`: as the change that is tried again")]
+    on_failure: FailurePolicy = "auto"
+    fetch: StrictBoolean = Field(default=True, description="Fetch the latest commit first.")
 
 
 class RetryBody(Value):
-    on_failure: AsBefore = "auto"
-    fetch: Flag = Field(default=True, description="look for a commit with the fix first", examples=[True])
+    """Changes to the request that is retried. `settings` and `secrets` are merged into its overrides."""
 
-
-class ForkBody(Value):
-    """The one thing to change; the healthy rest is kept."""
-
-    settings: SettingMap = {}
+    settings: OverrideMap = {}
     secrets: SecretMap = {}
-    on_failure: AsBefore = "auto"
+    on_failure: FailurePolicy = Field(
+        default="auto", description="`auto` reuses the policy of the retried deployment."
+    )
+    fetch: StrictBoolean | None = Field(
+        default=None, description="Fetch the latest commit first. Defaults to true unless overrides are specified."
+    )
 
 
 class RollbackBody(Value):
-    """Without `revision`, the last that was deployed with success before the current one, or before one that has
-    failed and was not undone."""
+    """Rollback request.
 
-    revision: Annotated[int, Field(ge=1, le=MAX_ID, examples=[3]), NUMBER] | None = None
-    on_failure: OnFailure = "auto"
+    `revision` defaults to the last successful revision before the current one, or before a failed deployment that is
+    held.
+    """
+
+    revision: Annotated[int, Field(ge=1, le=MAX_ID, examples=[3]), STRICT_NUMBER] | None = None
+    on_failure: FailurePolicy = "auto"
 
 
 class ScaleBody(Value):
-    replicas: dict[ComponentName, Annotated[int, Field(ge=0, le=100), NUMBER]] = Field(
+    """Replica counts by component."""
+
+    replicas: dict[ComponentName, Annotated[int, Field(ge=0, le=100), STRICT_NUMBER]] = Field(
         min_length=1, examples=[{"web": 3}]
     )
 
 
 class RestartBody(Value):
+    """Component to restart; null restarts all."""
+
     component: ComponentName | None = None
 
 
-class CommandBody(Value):
-    """A program and its arguments; for more than one program, `["sh", "-c", "…"]`."""
+class ExecBody(Value):
+    """Command as an argument vector. For shell syntax, use `["sh", "-c", "…"]`."""
 
-    command: tuple[SettingValue, ...] = Field(
+    command: tuple[OverrideValue, ...] = Field(
         min_length=1, max_length=1000, examples=[["python", "manage.py", "createsuperuser", "--noinput"]]
     )
 
 
-class AttendedBody(CommandBody):
-    """`reads`: whether it has an input; `terminal`: whether a person sits there."""
+class InteractiveExecBody(ExecBody):
+    """First message of an exec WebSocket. `reads` attaches stdin; `terminal` allocates a TTY."""
 
-    reads: Flag = False
-    terminal: Flag = False
+    reads: StrictBoolean = False
+    terminal: StrictBoolean = False
 
 
 class ReconcileBody(Value):
-    """Without `provider_id`, all providers. `remove_volumes`: also those of applications that are gone."""
+    """Reconciliation request.
+
+    An empty `provider_id` selects all providers. `remove_volumes` also removes the volumes of deleted applications.
+    """
 
     provider_id: PlainText = Field(default="", examples=["rack-2"])
-    remove_volumes: Flag = False
+    remove_volumes: StrictBoolean = False
 
 
-class SettingsPatch(Value):
-    """Merged into what is there; null takes a key away. Takes effect with the next deployment."""
+class OverridesPatch(Value):
+    """Overrides to merge; null removes a key. They take effect with the next deployment."""
 
-    values: Annotated[dict[SettingKey, SettingValue | None], Field(max_length=1000)] = {}
-    secrets: Annotated[dict[SettingKey, SecretName | None], Field(max_length=1000)] = {}
+    values: Annotated[dict[OverrideKey, OverrideValue | None], Field(max_length=1000)] = {}
+    secrets: Annotated[dict[OverrideKey, SecretName | None], Field(max_length=1000)] = {}
 
 
 class SecretBody(Value):
+    """Value of a secret."""
+
     value: str = Field(min_length=1, max_length=262_144, examples=["correct-horse"])
 
 
 class ReplayBody(Value):
+    """Run to replay. `run_id` defaults to the latest run."""
+
     workflow_id: str = Field(pattern=r"^[A-Za-z0-9._-]{1,255}$", examples=["change.shop"])
     run_id: str | None = Field(default=None, pattern=r"^[A-Za-z0-9-]{1,64}$")
 
 
 class RouteBody(Value):
-    """Requests to `component` that match all of `hosts`, `path`, `headers` and `cookies` go to `to`.
+    """A route: requests to `component` that match all of `hosts`, `path`, `headers` and `cookies` go to `to`.
 
-    `path` is a prefix that ends where a segment ends, the others match exactly; `port` 0 is the component's first
-    with HTTP. A backend may be one `revision` of a component; its share is its `weight` among all. `mirror` gets a
-    copy.
+    `path` is a prefix of whole segments; the other conditions match exactly. `port` 0 selects the component's first
+    HTTP port. A backend can be limited to one `revision`, and receives traffic in proportion to its `weight`.
+    `mirror` receives a copy of each request.
     """
 
     app: AppName = Field(examples=["shop"])
     component: ComponentName = Field(examples=["api"])
     port: PortOrFirst = 0
-    hosts: tuple[HostName, ...] = Field(default=(), max_length=20)
+    hosts: tuple[DomainName, ...] = Field(default=(), max_length=20)
     path: str = Field(default="/", pattern=r'^/[!-"$->@-~]*$', max_length=2000, examples=["/orders"])
-    headers: Annotated[dict[Token, PlainText], Field(max_length=20)] = Field(default={}, examples=[{"x-beta": "yes"}])
-    cookies: Annotated[dict[Token, CookieValue], Field(max_length=20)] = {}
-    to: tuple[Backend, ...] = Field(
+    headers: Annotated[dict[HttpToken, PlainText], Field(max_length=20)] = Field(
+        default={}, examples=[{"x-beta": "yes"}]
+    )
+    cookies: Annotated[dict[HttpToken, CookieValue], Field(max_length=20)] = {}
+    to: tuple[RouteBackend, ...] = Field(
         min_length=1,
         max_length=20,
         examples=[[{"component": "api", "weight": 90}, {"component": "api-next", "weight": 10}]],
     )
     mirror: ComponentName | None = None
-    timeout_s: Annotated[float, Field(ge=0.001, le=86_400), NUMBER] | None = Field(
-        default=None, description="null: no limit"
+    timeout_s: Annotated[float, Field(ge=0.001, le=86_400), STRICT_NUMBER] | None = Field(
+        default=None, description="Request timeout in seconds; null disables it."
     )
-    retries: Annotated[int, Field(ge=0, le=10), NUMBER] | None = Field(
+    retries: Annotated[int, Field(ge=0, le=10), STRICT_NUMBER] | None = Field(
         default=None,
-        description="how often a request that reached nobody is sent again; null: until somebody is there, for 30 s",
+        description="Maximum retries of a request that reached no backend; null retries for up to 30 s.",
     )
 
 
-class RouteCreation(RouteBody):
-    """Without `id`, one is made of the app, the component and the path."""
+class CreateRouteBody(RouteBody):
+    """Route to add. `id` defaults to a name derived from the application, component and path."""
 
     id: str | None = Field(default=None, pattern=r"^[a-z0-9][a-z0-9-]{0,62}$", examples=["orders-canary"])
 
 
-class EndpointCreation(Value):
-    """A server outside that answers on the same ports as `component`."""
+class CreateEndpointBody(Value):
+    """External server that listens on the same ports as `component`."""
 
     app: AppName = Field(examples=["shop"])
     component: ComponentName = Field(examples=["api"])
-    address: Address = Field(examples=["192.0.2.7"])
-    weight: Weight = 100
+    address: EndpointAddress = Field(examples=["192.0.2.7"])
+    weight: EndpointWeight = 100
 
 
 class EndpointBody(Value):
-    """`weight` is its share among the endpoints of its component."""
+    """Load-balancing weight of an endpoint, relative to the other endpoints of its component."""
 
-    weight: Weight
+    weight: EndpointWeight
 
 
 class DomainBody(Value):
-    """A name for a component, at the ports where names are answered.
+    """A domain's target and TLS configuration.
 
-    `certificate`: our `own` authority signs one, an `acme` server does, or `none`, and then HTTP alone answers. It is
-    `given` with `chain` and `key`, PEM; neither is shown again. `port` 0 is the component's first with HTTP. `plain`
-    answers HTTP, too, instead of redirecting it. With `redirect_to` everything is redirected to that name.
+    `certificate` is `internal` (issued by the internal CA), `acme`, `uploaded` (pass `chain` and `key` as PEM;
+    neither is returned) or `none` (HTTP only). `port` 0 selects the component's first HTTP port. `allow_http` serves
+    plain HTTP instead of redirecting it to HTTPS. `redirect_to` redirects all requests to another domain.
     """
 
     app: AppName = Field(examples=["shop"])
     component: ComponentName = Field(examples=["web"])
     port: PortOrFirst = 0
     certificate: CertificateKind = "internal"
-    chain: Pem | None = None
-    key: Pem | None = Field(default=None, repr=False)
-    allow_http: Flag = False
-    redirect_to: Name | None = None
+    chain: PemText | None = None
+    key: PemText | None = Field(default=None, repr=False)
+    allow_http: StrictBoolean = False
+    redirect_to: NormalizedDomainName | None = None
 
 
-class DomainCreation(DomainBody):
-    """`*.example.org` is every name below, but for those that are domains themselves."""
+class CreateDomainBody(DomainBody):
+    """Domain to add. `*.example.org` matches every subdomain that is not a domain of its own."""
 
-    host: Name = Field(examples=["shop.localhost"])
+    host: NormalizedDomainName = Field(examples=["shop.localhost"])
 
 
-def git_source(url: str, ref: str, credential: str | None = None, subdir: str = "") -> GitSource:
-    """Refuses what could never be fetched, an address that holds a password above all: it would be stored.
+def build_git_source(url: str, ref: str, credential: str | None = None, subdir: str = "") -> GitSource:
+    """Validate a repository reference before it is stored; above all, reject URLs that contain a password.
 
-    Whether `file` and `http` are allowed is for the import to say. Raises `InvalidUrl`, `InvalidInput`.
+    Whether `file` and `http` URLs are allowed is decided by the import. Raises `InvalidUrl` or `InvalidInput`.
     """
-    parse_url(url, allow_file=True, allow_http=True)
-    return GitSource(url=url, ref=check_ref(ref), credential=credential, subdir=_folder(subdir))
+    parse_repository_url(url, allow_file=True, allow_http=True)
+    return GitSource(url=url, ref=validate_ref(ref), credential=credential, subdir=_normalize_subdir(subdir))
 
 
-def slug(title: str, url: str) -> str:
-    """`My Web App` -> `my-web-app`; a title without a usable letter gives the repository's name.
+def derive_name(title: str, url: str) -> str:
+    """Derive a name from a title (`My Web App` -> `my-web-app`), falling back to the repository name.
 
-    Raises `InvalidInput` when that has none either.
+    Raises `InvalidInput` if neither contains a usable character.
     """
     last = re.split(r"[/:]", url.rstrip("/"))[-1].removesuffix(".git")
-    found = next((s for s in map(_slug, (title, last)) if s), "")
+    found = next((s for s in map(_slugify, (title, last)) if s), "")
     if not found:
-        raise InvalidInput("no name can be made of that", where="name", hint="use letters a-z, digits and dashes")
+        raise InvalidInput(
+            "A name can't be derived from the title or URL.",
+            where="name",
+            hint="Use the letters a-z, digits and dashes.",
+        )
     return found
 
 
-def _slug(text: str) -> str:
+def _slugify(text: str) -> str:
     return re.sub(r"[^a-z0-9]+", "-", text.lower()).strip("-")[:40].strip("-")
 
 
-def _folder(path: str) -> str:
+def _normalize_subdir(path: str) -> str:
     parts = [p for p in path.split("/") if p not in ("", ".")]
     if path.startswith("/") or ".." in parts:
-        raise InvalidInput("the folder is not inside the repository", where="subdir", hint="give a relative path")
+        raise InvalidInput("The directory is outside the repository.", where="subdir", hint="Use a relative path.")
     return "/".join(parts)

@@ -1,4 +1,4 @@
-"""Somebody at a command that runs in an instance: keys go in, what it prints comes out, over a WebSocket."""
+"""Relays an interactive exec session over a WebSocket."""
 
 import asyncio
 import json
@@ -6,58 +6,62 @@ from contextlib import suppress
 
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
-from api.errors import incident, shape_of
+from api.errors import log_incident, to_problem_details
 from iarnet.errors import IarnetError
-from iarnet.providers.base import Execution
-from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, message
+from iarnet.providers.base import ExecSession
+from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_frame
 
-_OUTPUT = {"stdout": STDOUT, "stderr": STDERR}
-_MOST = 10_000
+_OUTPUT_CHANNELS = {"stdout": STDOUT, "stderr": STDERR}
+_MAX_TERMINAL_SIZE = 10_000
 
 
-async def sit(socket: WebSocket, running: Execution) -> None:
-    """Until it ends, or whoever sits there leaves."""
-    typing = asyncio.create_task(_typed(socket, running))
+async def relay_exec(socket: WebSocket, exec_session: ExecSession) -> None:
+    """Relay input and output until the command exits or the client disconnects."""
+    input_task = asyncio.create_task(_forward_input(socket, exec_session))
     try:
         with suppress(WebSocketDisconnect):
-            while (printed := await running.read()).data:
-                await socket.send_bytes(message(_OUTPUT[printed.stream], printed.data))
-            await end(socket, {"exit_code": await running.exit_code()})
+            while (chunk := await exec_session.read()).data:
+                await socket.send_bytes(encode_frame(_OUTPUT_CHANNELS[chunk.stream], chunk.data))
+            await _close_with_status(socket, {"exit_code": await exec_session.exit_code()})
     finally:
-        typing.cancel()
-        running.close()
+        input_task.cancel()
+        exec_session.close()
 
 
-async def refuse(socket: WebSocket, error: Exception) -> None:
-    shown = error if isinstance(error, IarnetError) else incident(error)
-    await end(socket, shape_of(shown).model_dump(mode="json"))
+async def close_with_error(socket: WebSocket, error: Exception) -> None:
+    """Send an error as the final status and close the socket."""
+    reported = error if isinstance(error, IarnetError) else log_incident(error)
+    await _close_with_status(socket, to_problem_details(reported).model_dump(mode="json"))
 
 
-async def end(socket: WebSocket, status: dict[str, object]) -> None:
-    await socket.send_bytes(message(STATUS, json.dumps(status).encode()))
+async def _close_with_status(socket: WebSocket, status: dict[str, object]) -> None:
+    """Send the final status and close the socket."""
+    await socket.send_bytes(encode_frame(STATUS, json.dumps(status).encode()))
     await socket.close()
 
 
-async def _typed(socket: WebSocket, running: Execution) -> None:
-    """Who leaves takes the command's input and output along, as one who closes a terminal."""
+async def _forward_input(socket: WebSocket, exec_session: ExecSession) -> None:
+    """Forward client input. A disconnect closes the command's streams, like closing a terminal."""
     try:
         while data := await socket.receive_bytes():
-            await _pass(running, data[0], data[1:])
+            await _handle_message(exec_session, data[0], data[1:])
     except WebSocketDisconnect:
-        running.close()
+        exec_session.close()
     except OSError:
-        pass  # It has ended, and what it printed last is still on its way.
+        pass  # The command exited; its remaining output is still being relayed.
     except (IarnetError, ValueError, KeyError, TypeError) as error:
-        await refuse(socket, error)
-        running.close()
+        await close_with_error(socket, error)
+        exec_session.close()
 
 
-async def _pass(running: Execution, channel: int, data: bytes) -> None:
+async def _handle_message(exec_session: ExecSession, channel: int, data: bytes) -> None:
     if channel == STDIN:
-        await running.write(data)
+        await exec_session.write(data)
     elif channel == RESIZE:
         size = json.loads(data)
-        with suppress(IarnetError):  # of one that has just ended, which is no failure of the command
-            await running.resize(*(min(max(int(size[side]), 1), _MOST) for side in ("Width", "Height")))
+        with suppress(IarnetError):  # the command may have just exited
+            await exec_session.resize(
+                *(min(max(int(size[side]), 1), _MAX_TERMINAL_SIZE) for side in ("Width", "Height"))
+            )
     elif channel == CLOSE:
-        await running.end_input()
+        await exec_session.close_stdin()

@@ -1,55 +1,42 @@
-"""Server-sent events: named messages of JSON, and a comment now and then to keep the line open."""
+"""Server-sent event responses, encoded by `fastapi.sse`.
+
+FastAPI adds keep-alive comments only for routes that are generators. The log and event routes return either JSON or a
+stream, so this module adds them.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from fastapi.responses import StreamingResponse
-from pydantic import BaseModel
+from fastapi.sse import KEEPALIVE_COMMENT, EventSourceResponse, ServerSentEvent, format_sse_event
 
-from api.errors import shape_of, understood
+from api.errors import to_iarnet_error, to_problem_details
 
-PING_S = 15.0
-PING = b": ping\n\n"
+KEEPALIVE_INTERVAL_S = 15.0
 T = TypeVar("T")
 
 
-@dataclass(frozen=True)
-class Message:
-    """`id` is what a browser sends back as `Last-Event-ID` when it connects again."""
-
-    event: str
-    data: BaseModel
-    id: str = ""
-
-    def encode(self) -> bytes:
-        """JSON has no line breaks of its own, so one `data` line is enough."""
-        number = f"id: {self.id}\n" if self.id else ""
-        return f"event: {self.event}\n{number}data: {self.data.model_dump_json()}\n\n".encode()
-
-
-def stream(messages: AsyncIterator[Message]) -> StreamingResponse:
-    """An error in the middle becomes a last message, `error`, with the problem as its data."""
+def sse_response(events: AsyncIterator[ServerSentEvent]) -> EventSourceResponse:
+    """Stream events to the client. An exception ends the stream with an `error` event that holds the problem."""
     headers = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
-    return StreamingResponse(_encoded(messages), media_type="text/event-stream", headers=headers)
+    return EventSourceResponse(_encode_with_keepalive(events), headers=headers)
 
 
-def streaming(*events: str, also: Any = None) -> dict[int | str, dict[str, Any]]:
-    """The OpenAPI response of a route that streams; `also` is the model of its plain JSON answer.
+def sse_openapi_responses(*events: str, json_model: Any = None) -> dict[int | str, dict[str, Any]]:
+    """Return the OpenAPI response of a streaming route; `json_model` describes its non-streaming response.
 
-    Any stream may end with `error`. `itemSchema` is of OpenAPI 3.2; FastAPI describes its own streams so, too.
+    Any stream may end with `error`. `itemSchema` is from OpenAPI 3.2, and FastAPI uses it for its own streams too.
     """
     text, data = {"type": "string"}, {"type": "string", "contentMediaType": "application/json"}
     fields = {"event": {"enum": [*events, "error"]}, "id": text, "data": data}
-    one = {"type": "object", "properties": fields, "required": ["event", "data"]}
-    content: dict[str, Any] = {"text/event-stream": {"itemSchema": one}}
-    described: dict[str, Any] = {"description": f"server-sent events: {', '.join(events)}", "content": content}
-    return {200: described | ({"model": also} if also else {})}
+    item = {"type": "object", "properties": fields, "required": ["event", "data"]}
+    content: dict[str, Any] = {"text/event-stream": {"itemSchema": item}}
+    response: dict[str, Any] = {"description": f"Server-sent events: {', '.join(events)}.", "content": content}
+    return {200: response | ({"model": json_model} if json_model else {})}
 
 
-async def merge(sources: Sequence[AsyncIterator[T]]) -> AsyncIterator[T]:
-    """Whatever comes next from any of them. An error of one ends all."""
+async def merge_streams(sources: Sequence[AsyncIterator[T]]) -> AsyncIterator[T]:
+    """Yield items from all sources as they arrive. An error in one source cancels the others."""
     waiting = {asyncio.ensure_future(_next(source)): source for source in sources}
     try:
         while waiting:
@@ -63,32 +50,36 @@ async def merge(sources: Sequence[AsyncIterator[T]]) -> AsyncIterator[T]:
                 waiting[asyncio.ensure_future(_next(source))] = source
                 yield item
     finally:
-        await _abandon(set(waiting))
+        await _cancel_all(set(waiting))
 
 
-async def _encoded(messages: AsyncIterator[Message]) -> AsyncIterator[bytes]:
-    task = asyncio.ensure_future(_next(messages))
+async def _encode_with_keepalive(events: AsyncIterator[ServerSentEvent]) -> AsyncIterator[bytes]:
+    task = asyncio.ensure_future(_next(events))
     try:
         while True:
-            done, _ = await asyncio.wait({task}, timeout=PING_S)
+            done, _ = await asyncio.wait({task}, timeout=KEEPALIVE_INTERVAL_S)
             if not done:
-                yield PING
+                yield KEEPALIVE_COMMENT
                 continue
-            yield task.result().encode()
-            task = asyncio.ensure_future(_next(messages))
+            yield _encode(task.result())
+            task = asyncio.ensure_future(_next(events))
     except StopAsyncIteration:
         return
     except Exception as error:
-        yield Message("error", shape_of(understood(error))).encode()
+        yield _encode(ServerSentEvent(event="error", data=to_problem_details(to_iarnet_error(error))))
     finally:
-        await _abandon({task})
+        await _cancel_all({task})
+
+
+def _encode(event: ServerSentEvent) -> bytes:
+    return format_sse_event(event=event.event, id=event.id, data_str=event.data.model_dump_json())
 
 
 async def _next(source: AsyncIterator[T]) -> T:
     return await anext(source)
 
 
-async def _abandon(tasks: set[asyncio.Future[T]]) -> None:
+async def _cancel_all(tasks: set[asyncio.Future[T]]) -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)

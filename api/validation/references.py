@@ -1,38 +1,42 @@
-"""Is what a request names really there? Asked before anything is started, so that the answer comes at once."""
+"""Checks that referenced secrets and components exist, so that a request fails before a workflow starts."""
 
 from collections.abc import Iterable
 
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.app import Revision
-from iarnet.secrets.base import Secrets, holding
+from iarnet.secrets.base import SecretStore, credential_secret_name
 
 
-async def check_secrets(secrets: Secrets, names: Iterable[str | None]) -> None:
-    """Raises `NotFound`."""
+async def check_secrets_exist(secrets: SecretStore, names: Iterable[str | None]) -> None:
+    """Raise `NotFound` if a named secret does not exist."""
     for name in filter(None, names):
         if name not in await secrets.names(name):
-            hint = f"store it first: iarnet secrets set {name}"
-            raise NotFound(f"there is no secret {name!r}", where=name, hint=hint)
+            hint = f"Create it with `iarnet secrets set {name}`."
+            raise NotFound(f"Secret {name!r} not found.", where=name, hint=hint)
 
 
-async def check_credential(secrets: Secrets, credential: str | None) -> None:
-    """Raises `NotFound`."""
+async def check_credential_exists(secrets: SecretStore, credential: str | None) -> None:
+    """Raise `NotFound` if the secret of a Git credential does not exist."""
     if credential:
-        await check_secrets(secrets, [holding(credential)])
+        await check_secrets_exist(secrets, [credential_secret_name(credential)])
 
 
-def check_component(revision: Revision, component: str) -> None:
-    """Raises `NotFound`."""
-    if revision.component(component) is None:
+def check_component_exists(revision: Revision, component: str) -> None:
+    """Raise `NotFound` if the revision has no such component."""
+    if revision.get_component(component) is None:
         names = ", ".join(c.name for c in revision.components)
-        raise NotFound(f"{revision.app!r} has no component {component!r}", where=component, hint=f"it has {names}")
+        raise NotFound(
+            f"Application {revision.app!r} has no component {component!r}.",
+            where=component,
+            hint=f"Available components: {names}.",
+        )
 
 
-def not_running(app: str, component: str = "") -> Conflict:
-    """For what can only be done to something that runs."""
-    what = f"{component} of {app} does not run" if component else f"nothing of {app} runs"
+def not_running_error(app: str, component: str = "") -> Conflict:
+    """Return the error for an operation that needs a running instance."""
+    message = f"Component {app}/{component} is not running." if component else f"Application {app} is not running."
     hint = (
-        f"`iarnet start {app}` starts what is stopped, `iarnet scale` gives it replicas, `iarnet retry {app}` goes on"
-        " after a failure; a job that has ended stays so"
+        f"Use `iarnet start {app}` if it is stopped, `iarnet scale` if it has no replicas, or `iarnet "
+        f"retry {app}` after a failure. Completed jobs are not restarted."
     )
-    return Conflict(what, where=f"{app}/{component}".removesuffix("/"), hint=hint)
+    return Conflict(message, where=f"{app}/{component}".removesuffix("/"), hint=hint)

@@ -1,100 +1,111 @@
-"""Can requests be led that way? Asked before anything is written, so that a mistake never reaches the gateway."""
+"""Validation of routes and external endpoints, so that invalid ones never reach the store or the gateway."""
 
 from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_network
 
-from api.views.apps import current_revision, newest_analysis
-from iarnet.analysis.names import did_you_mean
+from api.views.apps import find_latest_analysis, load_current_revision
+from iarnet.analysis.component_names import did_you_mean
 from iarnet.errors import Conflict, InvalidComponent, InvalidInput
 from iarnet.models.component import Component
-from iarnet.models.traffic import HTTP_PROTOCOLS, Backend, Endpoint, Route, Service
+from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, RouteBackend, Service
 from iarnet.store.base import Store
 
 
-async def checked(store: Store, route: Route) -> Route:
-    """The same with every port by its number: services don't tell which port of a component is its first.
+async def validate_route(store: Store, route: Route) -> Route:
+    """Validate a route and return it with explicit ports, since services don't record which port is first.
 
-    Raises `NotFound` for the app, `InvalidComponent`, `InvalidInput`, `Conflict`.
+    Raises `NotFound` (for the application), `InvalidComponent`, `InvalidInput` or `Conflict`.
     """
-    components = await components_of(store, route.app)
-    port = port_of(components, route.component, route.port, "component")
-    to = tuple(b.model_copy(update={"port": port_of(components, b.component, b.port, "to")}) for b in route.to)
+    components = await load_components(store, route.app)
+    port = resolve_route_port(components, route.component, route.port, "component")
+    to = tuple(
+        b.model_copy(update={"port": resolve_route_port(components, b.component, b.port, "to")}) for b in route.to
+    )
     if route.mirror:
-        port_of(components, route.mirror, 0, "mirror")
+        resolve_route_port(components, route.mirror, 0, "mirror")
     if not sum(backend.weight for backend in route.to):
-        raise InvalidInput("the weights add up to 0: no request could go anywhere", where="to", hint="raise one")
-    _check_revisions(route.to, await store.traffic.endpoints(route.app))
+        raise InvalidInput(
+            "The backend weights add up to 0.", where="to", hint="Give at least one backend a positive weight."
+        )
+    _check_revisions(route.to, await store.traffic.list_endpoints(route.app))
     found = route.model_copy(update={"port": port, "to": to})
-    _check_twins(found, await store.traffic.routes(route.app))
+    _check_duplicates(found, await store.traffic.list_routes(route.app))
     return found
 
 
-async def components_of(store: Store, app: str) -> dict[str, Component]:
-    """Of the revision that runs, or of what the analysis found before the first. Raises `NotFound`, `Conflict`."""
-    known = await current_revision(store, await store.apps.get(app)) or await newest_analysis(store, app)
-    if known is None:
-        hint = f"deploy it first: iarnet deploy {app}"
-        raise Conflict(f"{app!r} has no components yet", where=app, hint=hint)
-    return {component.name: component for component in known.components}
+async def load_components(store: Store, app: str) -> dict[str, Component]:
+    """Return the components of the current revision or, before the first one, of the latest analysis.
+
+    Raises `NotFound` or `Conflict`.
+    """
+    source = await load_current_revision(store, await store.apps.get(app)) or await find_latest_analysis(store, app)
+    if source is None:
+        hint = f"iarnet deploy {app}"
+        raise Conflict(f"Application {app!r} has no components yet.", where=app, hint=hint)
+    return {component.name: component for component in source.components}
 
 
-def check_known(components: Mapping[str, Component], name: str, where: str) -> Component:
-    """Raises `InvalidComponent`."""
+def require_component(components: Mapping[str, Component], name: str, where: str) -> Component:
+    """Return the named component. Raises `InvalidComponent`."""
     if name not in components:
-        raise InvalidComponent(f"there is no component {name!r}", where=where, hint=did_you_mean(name, components))
+        raise InvalidComponent(f"Unknown component {name!r}.", where=where, hint=did_you_mean(name, components))
     return components[name]
 
 
-def check_outside(address: IPv4Address | IPv6Address, services: Iterable[Service]) -> None:
-    """Refuses what leads back into this machine, or around the walls between applications. Raises `InvalidInput`."""
-    own = address.is_loopback or address.is_link_local or address.is_unspecified
-    if own or address.is_multicast or address == IPv4Address("255.255.255.255"):
-        hint = "give an address at which the gateway can reach it over the network"
-        raise InvalidInput(f"{address} is no server outside", where="address", hint=hint)
+def check_external_address(address: IPv4Address | IPv6Address, services: Iterable[Service]) -> None:
+    """Raise `InvalidInput` for an address that points at this host or bypasses application isolation."""
+    local = address.is_loopback or address.is_link_local or address.is_unspecified
+    if local or address.is_multicast or address == IPv4Address("255.255.255.255"):
+        hint = "Use a unicast address that the gateway can reach over the network."
+        raise InvalidInput(f"{address} is not an external address.", where="address", hint=hint)
     inside = next((s for s in services if address in ip_network(s.subnet, strict=False)), None)
     if inside:
-        hint = "instances take requests by being deployed"
-        raise InvalidInput(f"{address} is in the network of {inside.app!r}", where="address", hint=hint)
+        hint = "Deployed instances become endpoints automatically."
+        raise InvalidInput(f"{address} is in the network of application {inside.app!r}.", where="address", hint=hint)
 
 
-def port_of(components: Mapping[str, Component], name: str, number: int, where: str) -> int:
-    """The port that is meant, for 0 the first where requests can be told apart. Raises `InvalidComponent`."""
-    ports = check_known(components, name, where).ports
-    able = [p.port for p in ports if p.protocol in HTTP_PROTOCOLS]
-    found = next((port for port in able if number in (0, port)), None)
+def resolve_route_port(components: Mapping[str, Component], name: str, number: int, where: str) -> int:
+    """Resolve a route's port; 0 means the first HTTP, gRPC or WebSocket port. Raises `InvalidComponent`."""
+    ports = require_component(components, name, where).ports
+    routable = [p.port for p in ports if p.protocol in HTTP_PROTOCOLS]
+    found = next((port for port in routable if number in (0, port)), None)
     if found is not None:
         return found
-    spoken = ", ".join(f"{p.port} speaks {p.protocol}" for p in ports) or "it listens on no port"
-    what = f"{name!r} takes no requests" + (f" at port {number}" if number else "")
+    protocols = ", ".join(f"port {p.port} is {p.protocol}" for p in ports) or "it has no ports"
+    message = f"Component {name!r} has no routable port" + (f" {number}." if number else ".")
     hint = (
-        f"name port {', '.join(map(str, able))}"
-        if able
-        else f"{spoken}; only {', '.join(HTTP_PROTOCOLS)} can be routed"
+        f"Routable ports: {', '.join(map(str, routable))}."
+        if routable
+        else f"Only {', '.join(HTTP_PROTOCOLS)} can be routed; {protocols}."
     )
-    raise InvalidComponent(what, where=where, hint=hint)
+    raise InvalidComponent(message, where=where, hint=hint)
 
 
-def _check_revisions(backends: Iterable[Backend], endpoints: Iterable[Endpoint]) -> None:
-    """A share for a revision that nobody runs would be requests that fail."""
+def _check_revisions(backends: Iterable[RouteBackend], endpoints: Iterable[Endpoint]) -> None:
+    """Reject weighted backends whose revision has no endpoints, because their requests would fail."""
     running = {(e.component, e.revision) for e in endpoints if e.revision}
     for backend in backends:
         if backend.revision is None or not backend.weight or (backend.component, backend.revision) in running:
             continue
         numbers = sorted(number for component, number in running if component == backend.component)
-        what = f"no instance of {backend.component!r} has revision {backend.revision}"
-        hint = f"there is {', '.join(map(str, numbers))}" if numbers else "deploy it first, or give it the weight 0"
-        raise Conflict(what, where="to", hint=hint)
+        message = f"No instance of {backend.component!r} runs revision r{backend.revision}."
+        hint = (
+            f"Running revisions: {', '.join(f'r{n}' for n in numbers)}."
+            if numbers
+            else "Deploy it first, or set its weight to 0."
+        )
+        raise Conflict(message, where="to", hint=hint)
 
 
-def _check_twins(route: Route, others: Iterable[Route]) -> None:
-    twin = next((o for o in others if o.id != route.id and _same(o, route)), None)
-    if twin:
-        hint = f"remove that one first: iarnet routes rm {twin.id}"
-        raise Conflict(f"route {twin.id!r} takes the same requests", where=twin.id, hint=hint)
+def _check_duplicates(route: Route, others: Iterable[Route]) -> None:
+    duplicate = next((o for o in others if o.id != route.id and _overlaps(o, route)), None)
+    if duplicate:
+        hint = f"Remove it first with `iarnet routes rm {duplicate.id}`."
+        raise Conflict(f"Route {duplicate.id!r} already matches the same requests.", where=duplicate.id, hint=hint)
 
 
-def _same(one: Route, other: Route) -> bool:
-    """Some request matches both, and neither has more to say about it."""
+def _overlaps(one: Route, other: Route) -> bool:
+    """Return whether some request matches both routes with equal specificity."""
     hosts = set(one.hosts) & set(other.hosts) or not (one.hosts or other.hosts)
     return bool(hosts) and _conditions(one) == _conditions(other)
 

@@ -1,4 +1,4 @@
-"""An application as a person looks at it: what it should be, what runs of it, and where it answers."""
+"""Read models of applications: desired state, running instances and addresses."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -6,29 +6,30 @@ from typing import Literal
 
 from pydantic import Field
 
-from api.context import Services
-from api.runs.status import Runs
-from iarnet.models.analysis import Analysis, Warning
+from api.context import ApiContext
+from api.runs.status import RunMonitor
+from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
-from iarnet.models.base import Time, Value
+from iarnet.models.base import Timestamp, Value
 from iarnet.models.component import Component, ComponentKind, Port
+from iarnet.models.deployment import ComponentProgress, Deployment
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
-from iarnet.models.workflow_io import ComponentProgress, Deployment
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
-CHANGING = {"waiting", "building", "pulling", "starting", "removing"}
+_IN_PROGRESS_PHASES = {"waiting", "building", "pulling", "starting", "removing"}
 
 
 class ComponentView(Value):
-    """`state` counts what runs against `replicas`; `phase` and `detail` tell of a change that runs now.
+    """Status of a component.
 
-    `traffic` is None where the gateway does not lead it, or has led nobody there.
+    `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
+    `traffic` is null if the gateway has proxied no traffic to it.
     """
 
     name: str
@@ -48,9 +49,9 @@ class ComponentView(Value):
 
 
 class AppTraffic(Value):
-    """What users have asked of what is published, in the last minute: None where they have asked nothing.
+    """Traffic to an application's published components in the last minute.
 
-    `error_share` is between 0 and 1.
+    `error_share` is between 0 and 1. It and `mean_s` are null if there were no requests.
     """
 
     requests_per_s: float
@@ -59,9 +60,10 @@ class AppTraffic(Value):
 
 
 class AppView(Value):
-    """`status` is what runs; what became of the last change is with the `deployment`.
+    """Status of an application.
 
-    `addresses` maps each component that publishes a port to where it answers, `http://host:port`.
+    `status` describes what is running; `deployment` has the outcome of the last change. `addresses` maps each
+    component that publishes a port to its URL, such as `http://host:port`.
     """
 
     name: str = Field(examples=["shop"])
@@ -74,20 +76,22 @@ class AppView(Value):
     edges: tuple[Edge, ...] = ()
     addresses: dict[str, str] = Field(default={}, examples=[{"web": "http://localhost:32768"}])
     deployment: Deployment | None = None
-    warnings: tuple[Warning, ...] = ()
+    warnings: tuple[AnalysisWarning, ...] = ()
     traffic: AppTraffic | None = None
-    created_at: Time
-    updated_at: Time
+    created_at: Timestamp
+    updated_at: Timestamp
 
 
 @dataclass(frozen=True, kw_only=True)
-class Known:
-    """Everything that the store knows of one app. `beside`: the components that are there although its revision has
-    none of that name, as a change is under way or has failed."""
+class AppRecords:
+    """The stored records of one application.
+
+    `extra_components` have instances but are not in `revision`, because a deployment is in progress or has failed.
+    """
 
     app: App
     revision: Revision | None
-    beside: tuple[Component, ...] = ()
+    extra_components: tuple[Component, ...] = ()
     analysis: Analysis | None
     deployment: Deployment | None
     instances: list[Instance]
@@ -95,119 +99,132 @@ class Known:
     hosts: dict[str, str]
 
 
-async def view(given: Services, name: str) -> AppView:
-    """With what a change that runs is doing. Raises `NotFound`."""
-    store = given.store
-    found = await known(store, await store.apps.get(name), hosts(await store.providers.states()))
+async def load_app_view(context: ApiContext, name: str) -> AppView:
+    """Load an application's view, with the live progress of a running deployment. Raises `NotFound`."""
+    store = context.store
+    found = await load_app_records(
+        store, await store.apps.get(name), map_provider_hosts(await store.providers.list_states())
+    )
     if found.deployment:
-        found = replace(found, deployment=await Runs(client=given.temporal, store=store).current(found.deployment))
-    return compose(found)
+        found = replace(
+            found,
+            deployment=await RunMonitor(client=context.temporal, store=store).with_live_progress(found.deployment),
+        )
+    return build_app_view(found)
 
 
-async def views(store: Store) -> list[AppView]:
-    where = hosts(await store.providers.states())
-    return [compose(await known(store, app, where)) for app in await store.apps.list()]
+async def load_app_views(store: Store) -> list[AppView]:
+    """Load the views of all applications."""
+    provider_hosts = map_provider_hosts(await store.providers.list_states())
+    return [build_app_view(await load_app_records(store, app, provider_hosts)) for app in await store.apps.list()]
 
 
-async def known(store: Store, app: App, where: dict[str, str]) -> Known:
-    deployments = await store.facts.deployments(app.name, limit=1)
-    revision = await current_revision(store, app)
+async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str]) -> AppRecords:
+    """Load an application's records from the store."""
+    deployments = await store.deployments.list(app.name, limit=1)
+    revision = await load_current_revision(store, app)
     instances = [i for i in await store.instances.list(app=app.name) if i.state != "removed"]
-    return Known(
+    return AppRecords(
         app=app,
         revision=revision,
-        beside=await _beside(store, revision, instances) if revision else (),
-        analysis=await newest_analysis(store, app.name),
+        extra_components=await _load_extra_components(store, revision, instances) if revision else (),
+        analysis=await find_latest_analysis(store, app.name),
         deployment=deployments[0] if deployments else None,
         instances=instances,
-        services=await store.traffic.services(app.name),
-        hosts=where,
+        services=await store.traffic.list_services(app.name),
+        hosts=provider_hosts,
     )
 
 
-async def _beside(store: Store, revision: Revision, instances: Iterable[Instance]) -> tuple[Component, ...]:
-    known = {component.name for component in revision.components}
-    made_by = {i.component: i.revision for i in instances if i.component not in known}
-    revisions = {name: await store.facts.revision(revision.app, number) for name, number in made_by.items()}
-    return tuple(found for name, each in revisions.items() if each and (found := each.component(name)))
+async def _load_extra_components(
+    store: Store, revision: Revision, instances: Iterable[Instance]
+) -> tuple[Component, ...]:
+    declared = {component.name for component in revision.components}
+    revision_numbers = {i.component: i.revision for i in instances if i.component not in declared}
+    revisions = {name: await store.revisions.get(revision.app, number) for name, number in revision_numbers.items()}
+    return tuple(found for name, each in revisions.items() if each and (found := each.get_component(name)))
 
 
-async def current_revision(store: Store, app: App) -> Revision | None:
-    """The one that runs, or the newest when none does."""
+async def load_current_revision(store: Store, app: App) -> Revision | None:
+    """Return the running revision, or the latest if none is running."""
     if app.revision:
-        return await store.facts.revision(app.name, app.revision)
-    return next(iter(await store.facts.revisions(app.name, limit=1)), None)
+        return await store.revisions.get(app.name, app.revision)
+    return next(iter(await store.revisions.list(app.name, limit=1)), None)
 
 
-async def newest_analysis(store: Store, app: str) -> Analysis | None:
-    source = await store.facts.source(app)
-    return await store.facts.analysis(app, source.part) if source else None
+async def find_latest_analysis(store: Store, app: str) -> Analysis | None:
+    """Return the analysis of the latest import, if there is one."""
+    source = await store.revisions.get_source(app)
+    return await store.revisions.get_analysis(app, source.app_tree) if source else None
 
 
-def hosts(states: Iterable[ProviderState]) -> dict[str, str]:
+def map_provider_hosts(states: Iterable[ProviderState]) -> dict[str, str]:
+    """Map provider IDs to hostnames."""
     return {s.info.id: s.info.host for s in states}
 
 
-def compose(known: Known) -> AppView:
-    source = known.revision or known.analysis
-    own = tuple(_component(known, c) for c in source.components) if source else ()
-    others = {c.name: c for c in (*_awaited(known), *known.beside)}
-    components = (*own, *(_component(known, c) for c in others.values()))
+def build_app_view(records: AppRecords) -> AppView:
+    """Build an application's view from its records."""
+    source = records.revision or records.analysis
+    own = tuple(_build_component_view(records, c) for c in source.components) if source else ()
+    others = {c.name: c for c in (*_skipped_components(records), *records.extra_components)}
+    components = (*own, *(_build_component_view(records, c) for c in others.values()))
     return AppView(
-        **known.app.model_dump(include={"name", "title", "commit", "revision", "created_at", "updated_at"}),
-        status=_status(known.app, own),
-        git=known.app.git,
+        **records.app.model_dump(include={"name", "title", "commit", "revision", "created_at", "updated_at"}),
+        status=_status(records.app, own),
+        git=records.app.git,
         components=components,
         edges=source.edges if source else (),
         addresses={c.name: c.addresses[0] for c in components if c.addresses},
-        deployment=known.deployment,
-        warnings=known.analysis.warnings if known.analysis else (),
+        deployment=records.deployment,
+        warnings=records.analysis.warnings if records.analysis else (),
     )
 
 
-def _awaited(known: Known) -> list[Component]:
-    """Those that were left out of a deployment, and never ran."""
-    if not (known.revision and known.analysis):
+def _skipped_components(records: AppRecords) -> list[Component]:
+    """Return the components that a partial deployment skipped and that have never run."""
+    if not (records.revision and records.analysis):
         return []
-    return [c for c in known.analysis.components if known.revision.skipped_components.get(c.name) == ""]
+    return [c for c in records.analysis.components if records.revision.skipped_components.get(c.name) == ""]
 
 
 def _status(app: App, components: Iterable[ComponentView]) -> AppStatus:
-    """A change that has failed leaves what runs alone."""
+    """Report `running` after a failed deployment if the previous revision is intact."""
     runs = app.revision and all(c.state in ("running", "completed") for c in components if c.replicas)
     return "running" if app.status == "failed" and runs else app.status
 
 
-def _component(known: Known, component: Component) -> ComponentView:
-    own = tuple(i for i in known.instances if i.component == component.name)
-    now = _progress(known.deployment, component.name)
-    revision = known.revision
+def _build_component_view(records: AppRecords, component: Component) -> ComponentView:
+    own = tuple(i for i in records.instances if i.component == component.name)
+    progress = _progress(records.deployment, component.name)
+    revision = records.revision
     return ComponentView(
         **component.model_dump(include={"name", "kind", "language", "framework", "replicas"}),
-        state=_state(known.app, component, own, now),
-        phase=now.phase if now else "",
-        detail=(now.output or now.detail) if now else "",
+        state=_state(records.app, component, own, progress),
+        phase=progress.phase if progress else "",
+        detail=(progress.output or progress.detail) if progress else "",
         provider_id=own[0].provider_id if own else "",
         image=(revision.images.get(component.name) if revision else None) or component.image or "",
         resources=component.resources,
-        addresses=tuple(a for i in own for a in _direct(i, component, known.hosts)) + _served(known, own),
+        addresses=tuple(a for i in own for a in _direct_addresses(i, component, records.hosts))
+        + _gateway_addresses(records, own),
         instances=own,
     )
 
 
 def _progress(deployment: Deployment | None, component: str) -> ComponentProgress | None:
-    """What the newest change says of the component, while it runs or when it failed and was not undone."""
+    """Return a component's progress in the latest deployment, if that is running or failed without rollback."""
     if deployment is None or deployment.progress is None or deployment.status not in ("running", "failed"):
         return None
     return next((c for c in deployment.progress.components if c.component == component), None)
 
 
 def _state(
-    app: App, component: Component, own: tuple[Instance, ...], now: ComponentProgress | None
+    app: App, component: Component, own: tuple[Instance, ...], progress: ComponentProgress | None
 ) -> ComponentState:
-    if now and now.phase in CHANGING and app.status in ("deploying", "stopping", "deleting"):
+    if progress and progress.phase in _IN_PROGRESS_PHASES and app.status in ("deploying", "stopping", "deleting"):
         return "changing"
-    if not own and now and now.phase == "failed":
+    if not own and progress and progress.phase == "failed":
         return "failed"
     if not own:
         return "stopped" if app.revision or app.status == "stopped" else "idle"
@@ -219,20 +236,20 @@ def _state(
     return "degraded" if running else "failed"
 
 
-def _direct(instance: Instance, component: Component, hosts: dict[str, str]) -> list[str]:
-    """What it publishes itself, where no gateway does."""
+def _direct_addresses(instance: Instance, component: Component, hosts: dict[str, str]) -> list[str]:
+    """Return the URLs of ports that the instance publishes without the gateway."""
     if instance.state != "running":
         return []
     published = [(p.host_port, _protocol(component.ports, p.port)) for p in instance.ports if p.host_port]
-    return [_address(hosts, instance.provider_id, port, protocol) for port, protocol in published]
+    return [_format_url(hosts, instance.provider_id, port, protocol) for port, protocol in published]
 
 
-def _served(known: Known, own: tuple[Instance, ...]) -> tuple[str, ...]:
-    """What the gateway publishes for those that run."""
+def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> tuple[str, ...]:
+    """Return the URLs that the gateway publishes for running instances."""
     running = {(i.component, i.provider_id) for i in own if i.state == "running"}
     return tuple(
-        _address(known.hosts, s.provider_id, s.host_port, s.protocol)
-        for s in known.services
+        _format_url(records.hosts, s.provider_id, s.host_port, s.protocol)
+        for s in records.services
         if s.host_port and (s.component, s.provider_id) in running
     )
 
@@ -241,7 +258,7 @@ def _protocol(ports: tuple[Port, ...], number: int) -> str:
     return next((p.protocol for p in ports if p.port == number), "tcp")
 
 
-def _address(hosts: dict[str, str], provider_id: str, port: int, protocol: str) -> str:
+def _format_url(hosts: dict[str, str], provider_id: str, port: int, protocol: str) -> str:
     host = hosts.get(provider_id, "localhost") or "localhost"
     host = f"[{host}]" if ":" in host else host
     return f"{'ws' if protocol == 'websocket' else protocol}://{host}:{port}"

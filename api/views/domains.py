@@ -1,4 +1,4 @@
-"""Domains as a person looks at them, and what can't be one."""
+"""Read models and validation of domains."""
 
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
@@ -8,17 +8,18 @@ from pydantic import Field
 
 from api.schemas.requests import DomainBody
 from iarnet.errors import InvalidInput
-from iarnet.models.base import AppName, ComponentName, Time, Value
+from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.domains import Certificate, CertificateKind, Domain
-from iarnet.store.base import Domains
+from iarnet.store.base import DomainRepository
 
-_SOON = timedelta(days=14)
+_EXPIRY_WARNING = timedelta(days=14)
 
 
 class DomainView(Value):
-    """`ready`: people reach the application at `url`; `waiting`: it has no certificate yet; `failed`: see `problem`.
+    """Status of a domain.
 
-    `warning`: what works now, but not for long.
+    `state` is `ready` (served at `url`), `waiting` (for its certificate) or `failed` (see `problem`). `warning`
+    reports an upcoming failure, such as an expiring certificate.
     """
 
     host: str = Field(examples=["shop.localhost"])
@@ -33,34 +34,38 @@ class DomainView(Value):
     problem: str = ""
     warning: str = ""
     issuer: str = ""
-    not_before: Time | None = None
-    not_after: Time | None = None
+    not_before: Timestamp | None = None
+    not_after: Timestamp | None = None
 
 
-class Views:
-    """`unopened`: ports of the gateway that can't be opened, and why. `unanswered`: names that it does not
-    answer as recorded, and why; "" when it is about to show a certificate."""
+class DomainViewBuilder:
+    """Builds domain views from the gateway's current errors.
+
+    The errors are keyed by ingress port and by domain. An empty domain error means that the gateway has not loaded
+    the domain's certificate yet.
+    """
 
     def __init__(
         self,
         *,
         http_port: int,
         https_port: int,
-        unopened: Mapping[int, str],
-        unanswered: Mapping[str, str],
+        ingress_errors: Mapping[int, str],
+        domain_errors: Mapping[str, str],
         now: datetime,
     ) -> None:
         self._http_port = http_port
         self._https_port = https_port
-        self._unopened = unopened
-        self._unanswered = unanswered
+        self._ingress_errors = ingress_errors
+        self._domain_errors = domain_errors
         self._now = now
 
-    def view(self, domain: Domain, certificate: Certificate | None) -> DomainView:
+    def build(self, domain: Domain, certificate: Certificate | None) -> DomainView:
+        """Return the view of a domain with its stored certificate."""
         tls = domain.certificate != "none"
         certificate = certificate if tls else None
         problem = self._problem(domain, certificate)
-        used = certificate is not None and domain.host not in self._unanswered
+        used = certificate is not None and domain.host not in self._domain_errors
         state = "failed" if problem else "ready" if used or not tls else "waiting"
         return DomainView(
             **domain.model_dump(exclude={"problem"}),
@@ -72,73 +77,94 @@ class Views:
         )
 
     def _problem(self, domain: Domain, certificate: Certificate | None) -> str:
-        """A renewal that fails is a warning as long as the certificate is valid."""
+        """Describe why the domain is not served. A failed renewal counts only once the certificate expires."""
         ports = [self._https_port] if certificate else []
-        closed = dict.fromkeys(self._unopened[port] for port in (*ports, self._http_port) if port in self._unopened)
-        refused = [why] if (why := self._unanswered.get(domain.host)) else []
+        port_errors = dict.fromkeys(
+            self._ingress_errors[port] for port in (*ports, self._http_port) if port in self._ingress_errors
+        )
+        rejections = [reason] if (reason := self._domain_errors.get(domain.host)) else []
         if certificate is None or certificate.not_after <= self._now:
-            return " ".join([*([domain.problem] if domain.problem else _expired(certificate)), *refused, *closed])
-        return " ".join([*refused, *closed])
+            return " ".join(
+                [*([domain.problem] if domain.problem else _expiry_errors(certificate)), *rejections, *port_errors]
+            )
+        return " ".join([*rejections, *port_errors])
 
     def _warning(self, domain: Domain, certificate: Certificate | None) -> str:
         if certificate is None or certificate.not_after <= self._now:
             return ""
         if domain.problem:
             return domain.problem
-        if domain.certificate == "uploaded" and certificate.not_after - self._now < _SOON:
-            return f"its certificate ends at {certificate.not_after:%Y-%m-%d %H:%M} UTC: give a new one"
+        if domain.certificate == "uploaded" and certificate.not_after - self._now < _EXPIRY_WARNING:
+            return f"The certificate expires at {certificate.not_after:%Y-%m-%d %H:%M} UTC. Upload a new one."
         return ""
 
     def _url(self, host: str, *, tls: bool) -> str:
-        scheme, port, usual = ("https", self._https_port, 443) if tls else ("http", self._http_port, 80)
-        return f"{scheme}://{host}" + ("" if port == usual else f":{port}")
+        scheme, port, default_port = ("https", self._https_port, 443) if tls else ("http", self._http_port, 80)
+        return f"{scheme}://{host}" + ("" if port == default_port else f":{port}")
 
 
-def _expired(certificate: Certificate | None) -> list[str]:
-    return [f"its certificate ended at {certificate.not_after:%Y-%m-%d %H:%M} UTC"] if certificate else []
+def _expiry_errors(certificate: Certificate | None) -> list[str]:
+    return [f"The certificate expired at {certificate.not_after:%Y-%m-%d %H:%M} UTC."] if certificate else []
 
 
-def check_certificate(body: DomainBody, host: str, *, has_given: bool) -> None:
-    """What is asked for goes together. `has_given`: a given one is there already. Raises `InvalidInput`."""
+def check_certificate_options(body: DomainBody, host: str, *, has_uploaded: bool) -> None:
+    """Raise `InvalidInput` if the certificate options are inconsistent.
+
+    `has_uploaded` is true if the domain already has an uploaded certificate.
+    """
     pair = (body.chain is not None, body.key is not None)
     if any(pair) and not all(pair):
         missing = "key" if pair[0] else "chain"
-        raise InvalidInput("a certificate and its key go together", where=missing, hint=f"give the {missing}, too")
-    if body.certificate == "uploaded" and not (all(pair) or has_given):
-        hint = "give `chain` and `key`, or another `certificate`: own, acme, none"
-        raise InvalidInput("there is no given certificate", where="chain", hint=hint)
+        raise InvalidInput(
+            "An uploaded certificate needs both a chain and a key.", where=missing, hint=f"Specify the {missing} too."
+        )
+    if body.certificate == "uploaded" and not (all(pair) or has_uploaded):
+        hint = "Specify `chain` and `key`, or set `certificate` to internal, acme or none."
+        raise InvalidInput("No certificate was uploaded.", where="chain", hint=hint)
     if all(pair) and body.certificate != "uploaded":
-        hint = "`certificate` must be `given` then"
-        raise InvalidInput(f"{body.certificate!r} takes no chain and key", where="certificate", hint=hint)
+        hint = "Set `certificate` to `uploaded`."
+        raise InvalidInput(
+            f"Certificate kind {body.certificate!r} does not accept a chain or key.", where="certificate", hint=hint
+        )
     if body.certificate == "acme" and host.startswith("*."):
         hint = (
-            "give its names one by one, or a certificate of your own; the proof that works over HTTP is for one name"
+            "Add each domain separately, or upload a certificate. The HTTP-01 challenge does not support wildcards."
         )
-        raise InvalidInput(f"an ACME server signs nothing for {host} this way", where="certificate", hint=hint)
+        raise InvalidInput(
+            f"ACME can't issue a certificate for the wildcard domain {host}.", where="certificate", hint=hint
+        )
 
 
-async def check_redirect(domains: Domains, host: str, to: str | None) -> None:
-    """Nobody is sent round in circles. Raises `InvalidInput`."""
+async def check_redirect(domains: DomainRepository, host: str, to: str | None) -> None:
+    """Raise `InvalidInput` if the redirect target is a wildcard or would create a loop."""
     if to is None:
         return
     if to.startswith("*."):
-        raise InvalidInput(f"{to} is no single name", where="redirect_to", hint="name one below it")
+        raise InvalidInput(
+            f"The redirect target {to} is a wildcard.", where="redirect_to", hint="Specify a single domain."
+        )
     seen, next_ = {host}, to
     known = {d.host: d for d in await domains.list()}
     while next_ not in seen:
         seen.add(next_)
-        domain = known.get(next_) or _above(next_, known.values())
+        domain = known.get(next_) or _matching_wildcard(next_, known.values())
         if domain is None or domain.redirect_to is None:
             break
         next_ = domain.redirect_to
     else:
-        raise InvalidInput(f"{host} would lead to itself", where="redirect_to", hint="name the one to stay at")
+        raise InvalidInput(
+            f"Redirecting {host} would create a redirect loop.",
+            where="redirect_to",
+            hint="Redirect to the final domain.",
+        )
     if host.startswith("*.") and to.endswith(host[1:]) and to not in known:
-        hint = f"make {to} a domain of its own first"
-        raise InvalidInput(f"{to} is one of {host} and would lead to itself", where="redirect_to", hint=hint)
+        hint = f"Add {to} as a separate domain first."
+        raise InvalidInput(
+            f"{to} matches {host}, which would create a redirect loop.", where="redirect_to", hint=hint
+        )
 
 
-def _above(host: str, domains: Iterable[Domain]) -> Domain | None:
-    """The longest wildcard that it is of."""
+def _matching_wildcard(host: str, domains: Iterable[Domain]) -> Domain | None:
+    """Return the most specific wildcard domain that matches `host`."""
     found = [d for d in domains if d.host.startswith("*.") and host.endswith(d.host[1:])]
     return max(found, key=lambda d: len(d.host), default=None)

@@ -1,146 +1,158 @@
-"""Lines of several instances on several providers, as one."""
+"""Log aggregation across instances and providers."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from datetime import UTC, datetime
 
+from fastapi.sse import ServerSentEvent
 from pydantic import Field
 
-from api.streaming.sse import Message, merge
-from iarnet.errors import IarnetError, InstanceFailed, error_from
-from iarnet.models.base import Time, Value
+from api.streaming.sse import merge_streams
+from iarnet.errors import IarnetError, InstanceFailed, error_from_details
+from iarnet.models.base import Timestamp, Value
+from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance, LogLine, LogQuery
-from iarnet.models.workflow_io import Deployment
 from iarnet.providers.base import Provider, Providers
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 
-FIRST = datetime.min.replace(tzinfo=UTC)
-LOOK_S = 0.5
-_ALL = LogQuery(tail=100_000, follow=True)
+_MIN_TIME = datetime.min.replace(tzinfo=UTC)
+_POLL_INTERVAL_S = 0.5
+_FOLLOW_ALL = LogQuery(tail=100_000, follow=True)
 
 
 class LogEntry(Value):
+    """A log line with its component and instance."""
+
     component: str
     instance: str
-    time: Time | None = None
+    time: Timestamp | None = None
     stream: str = Field(examples=["stdout"])
     text: str
 
 
 class LogProblem(Value):
-    """Why the lines of one instance can't be had."""
+    """Error that prevented reading an instance's logs."""
 
     instance: str
     code: str
     message: str
 
 
-Told = LogEntry | LogProblem
-Tell = Callable[[Instance, LogQuery], AsyncIterator[Told]]
-Look = Callable[[], Awaitable[list[Instance] | None]]
-"""The instances that there are now; None when no more will come."""
+_LogItem = LogEntry | LogProblem
+_LogReader = Callable[[Instance, LogQuery], AsyncIterator[_LogItem]]
+InstancePoller = Callable[[], Awaitable[list[Instance] | None]]
+"""Returns the current instances, or None if no more will appear."""
 
 
-class Log(Value):
-    """Oldest first; at most `tail` lines of each instance."""
+class MergedLog(Value):
+    """Merged log lines, oldest first, with at most `tail` lines per instance."""
 
     lines: list[LogEntry]
     problems: list[LogProblem] = []
 
 
-async def gather(
+async def collect_logs(
     providers: Providers,
-    secrets: Secrets,
+    secrets: SecretStore,
     instances: list[Instance],
     query: LogQuery,
     others: Iterable[LogEntry] = (),
-) -> Log:
-    """`others`: lines to put among them."""
-    told = await asyncio.gather(*(_all(providers, secrets, i, query) for i in instances))
-    entries = [*others, *(e for part in told for e in part if isinstance(e, LogEntry))]
-    problems = [p for part in told for p in part if isinstance(p, LogProblem)]
-    return Log(lines=sorted(entries, key=lambda e: e.time or FIRST), problems=problems)
+) -> MergedLog:
+    """Read the logs of all instances concurrently and merge them with `others` by time."""
+    results = await asyncio.gather(*(_read_all(providers, secrets, i, query) for i in instances))
+    entries = [*others, *(e for part in results for e in part if isinstance(e, LogEntry))]
+    problems = [p for part in results for p in part if isinstance(p, LogProblem)]
+    return MergedLog(lines=sorted(entries, key=lambda e: e.time or _MIN_TIME), problems=problems)
 
 
-def kept(deployment: Deployment, component: str | None, tail: int) -> list[LogEntry]:
-    """What an instance said last that made the change fail: it is gone, and its lines are with the failure."""
+def failure_log_entries(deployment: Deployment, component: str | None, tail: int) -> list[LogEntry]:
+    """Return the log tail stored with a deployment's failure, since the failed instance may be gone."""
     failure = deployment.failure
-    if failure is None or not isinstance(error_from(failure.model_dump()), InstanceFailed):
+    if failure is None or not isinstance(error_from_details(failure.model_dump()), InstanceFailed):
         return []
-    about = {"component": failure.component, "instance": failure.where, "time": deployment.finished_at}
+    source = {"component": failure.component, "instance": failure.where, "time": deployment.finished_at}
     lines = failure.log[-tail:] if tail and component in (None, failure.component) else ()
-    return [LogEntry(stream="stdout", text=line, **about) for line in lines]
+    return [LogEntry(stream="stdout", text=line, **source) for line in lines]
 
 
-async def tailing(
-    providers: Providers, secrets: Secrets, look: Look, query: LogQuery, now: datetime
-) -> AsyncIterator[Message]:
-    """Also of instances that come later, or are started again. Ends when `look` says that nothing more comes."""
+async def follow_logs(
+    providers: Providers, secrets: SecretStore, poll: InstancePoller, query: LogQuery, now: datetime
+) -> AsyncIterator[ServerSentEvent]:
+    """Stream log events, including those of new and restarted instances, until `poll` returns None."""
 
-    def tell(instance: Instance, query: LogQuery) -> AsyncIterator[Told]:
-        return _told(providers, secrets, instance, query, now)
+    def read(instance: Instance, query: LogQuery) -> AsyncIterator[_LogItem]:
+        return _read_instance(providers, secrets, instance, query, now)
 
-    async for told in _coming(look, tell, query, frozenset()):
-        yield Message("line" if isinstance(told, LogEntry) else "problem", told)
+    async for item in _follow_instances(poll, read, query, frozenset()):
+        yield ServerSentEvent(event="line" if isinstance(item, LogEntry) else "problem", data=item)
 
 
-async def _coming(look: Look, tell: Tell, query: LogQuery, known: frozenset[str]) -> AsyncIterator[Told]:
-    """What all instances but the `known` say: those that come later, from their beginning."""
-    while (there := await look()) is not None:
-        if new := [instance for instance in there if instance.id and instance.id not in known]:
-            later = _coming(look, tell, _ALL, known | {instance.id for instance in new})
-            async for told in merge([*(tell(instance, query) for instance in new), later]):
-                yield told
+async def _follow_instances(
+    poll: InstancePoller, read: _LogReader, query: LogQuery, known: frozenset[str]
+) -> AsyncIterator[_LogItem]:
+    """Follow all instances that are not in `known`. Instances that appear later are read from the start."""
+    while (instances := await poll()) is not None:
+        if new := [instance for instance in instances if instance.id and instance.id not in known]:
+            later = _follow_instances(poll, read, _FOLLOW_ALL, known | {instance.id for instance in new})
+            async for item in merge_streams([*(read(instance, query) for instance in new), later]):
+                yield item
             return
-        query = _ALL
-        await asyncio.sleep(LOOK_S)
+        query = _FOLLOW_ALL
+        await asyncio.sleep(_POLL_INTERVAL_S)
 
 
-async def _all(providers: Providers, secrets: Secrets, instance: Instance, query: LogQuery) -> list[Told]:
-    return [told async for told in _told(providers, secrets, instance, query)]
+async def _read_all(
+    providers: Providers, secrets: SecretStore, instance: Instance, query: LogQuery
+) -> list[_LogItem]:
+    return [item async for item in _read_instance(providers, secrets, instance, query)]
 
 
-async def _told(
-    providers: Providers, secrets: Secrets, instance: Instance, query: LogQuery, now: datetime = FIRST
-) -> AsyncIterator[Told]:
-    """One instance that is gone must not hide what the others say."""
+async def _read_instance(
+    providers: Providers, secrets: SecretStore, instance: Instance, query: LogQuery, now: datetime = _MIN_TIME
+) -> AsyncIterator[_LogItem]:
+    """Yield an instance's lines. Errors become a `LogProblem`, so that they don't hide other instances' logs."""
     try:
         provider = providers.get(instance.provider_id)
         lines = (
-            _through_restarts(provider, instance.name, query, now)
+            _follow_across_restarts(provider, instance.name, query, now)
             if query.follow
             else provider.logs(instance.name, query)
         )
         async for line in lines:
-            yield _entry(instance, line, secrets)
+            yield _to_entry(instance, line, secrets)
     except IarnetError as error:
         yield LogProblem(instance=instance.name, code=error.code, message=error.message)
 
 
-async def _through_restarts(provider: Provider, name: str, query: LogQuery, last: datetime) -> AsyncIterator[LogLine]:
-    """Until it is gone. `last`: when its last line was, or before the first one since when somebody listens."""
+async def _follow_across_restarts(
+    provider: Provider, name: str, query: LogQuery, last: datetime
+) -> AsyncIterator[LogLine]:
+    """Follow an instance's logs across restarts until it is removed.
+
+    `last` is the time of its last line; initially, the time at which following began.
+    """
     running = await provider.inspect(name)
     while True:
         async for line in provider.logs(name, query):
             if query.since is None or line.time is None or line.time > query.since:
                 last = line.time or last
                 yield line
-        query = _ALL.model_copy(update={"since": last})
-        running = await _started_again(provider, running) if running else None
+        query = _FOLLOW_ALL.model_copy(update={"since": last})
+        running = await _wait_for_restart(provider, running) if running else None
         if running is None:
             return
 
 
-async def _started_again(provider: Provider, before: Instance) -> Instance | None:
-    """Waits for it. None when it is gone, or another has its name."""
+async def _wait_for_restart(provider: Provider, before: Instance) -> Instance | None:
+    """Wait for an instance to restart. Return None if it is removed or replaced."""
     while (now := await provider.inspect(before.name)) and now.id == before.id:
         if now.started_at != before.started_at:
             return now
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(_POLL_INTERVAL_S)
     return None
 
 
-def _entry(instance: Instance, line: LogLine, secrets: Secrets) -> LogEntry:
+def _to_entry(instance: Instance, line: LogLine, secrets: SecretStore) -> LogEntry:
     return LogEntry(
         component=instance.component,
         instance=line.instance,

@@ -1,71 +1,63 @@
-"""The traffic as Prometheus reads it: https://prometheus.io/docs/instrumenting/exposition_formats/. Pure."""
+"""Gateway traffic in the Prometheus text exposition format."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from prometheus_client import generate_latest
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
+from prometheus_client.registry import Collector
 
 from iarnet.models.traffic import ServiceTraffic
 
-CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
-
-Sample = tuple[str, dict[str, str], float | None]
-"""What is added to the family's name and to the labels, and the value, where it is known."""
-
-Samples = Callable[[ServiceTraffic], Iterable[Sample]]
+METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 
-def exposition(traffic: Iterable[ServiceTraffic], *, up: bool) -> str:
-    """`up`: whether the gateway has said what it counts.
-
-    Routes are a family of their own, as their requests are among those of components already.
-    """
-    known = list(traffic)
-    components = [t for t in known if not t.route]
-    routes = [t for t in known if t.route]
-    lines = [
-        *_head("iarnet_gateway_up", "gauge", "Whether the gateway tells what it counts."),
-        f"iarnet_gateway_up {int(up)}",
-    ]
-    for prefix, those in (("iarnet", components), ("iarnet_route", routes)):
-        for name, kind, help, samples in _FAMILIES:
-            if found := [line for t in those for line in _lines(f"{prefix}_{name}", t, samples)]:
-                lines += [*_head(f"{prefix}_{name}", kind, help), *found]
-    return "\n".join([*lines, ""])
+def render_metrics(traffic: Iterable[ServiceTraffic], *, up: bool) -> str:
+    """Render traffic statistics for a Prometheus scrape. `up` is whether the gateway reported them."""
+    return generate_latest(_TrafficCollector(list(traffic), up)).decode()
 
 
-def _head(name: str, kind: str, help: str) -> tuple[str, str]:
-    return f"# HELP {name} {help}", f"# TYPE {name} {kind}"
+@dataclass(frozen=True)
+class _TrafficCollector(Collector):
+    traffic: Sequence[ServiceTraffic]
+    up: bool
+
+    def collect(self) -> Iterator[Metric]:
+        yield GaugeMetricFamily("iarnet_gateway_up", "Whether the gateway reports its statistics.", int(self.up))
+        # Routes have their own families, because their requests are already counted for their components.
+        yield from _build_families("iarnet", ("app", "component"), [t for t in self.traffic if not t.route])
+        yield from _build_families(
+            "iarnet_route", ("app", "component", "route"), [t for t in self.traffic if t.route]
+        )
 
 
-def _lines(name: str, traffic: ServiceTraffic, samples: Samples) -> Iterator[str]:
-    """Labels are names that we allow: nothing in them needs to be escaped."""
-    own = {"app": traffic.app, "component": traffic.component} | ({"route": traffic.route} if traffic.route else {})
-    for suffix, more, value in samples(traffic):
-        if value is not None:
-            labels = ",".join(f'{key}="{text}"' for key, text in (own | more).items())
-            yield f"{name}{suffix}{{{labels}}} {value}"
+def _build_families(prefix: str, labels: Sequence[str], traffic: Iterable[ServiceTraffic]) -> list[Metric]:
+    """Return the metric families that have samples. Unknown values are omitted."""
 
+    def counter(name: str, description: str, *extra_labels: str) -> CounterMetricFamily:
+        return CounterMetricFamily(f"{prefix}_{name}", description, labels=[*labels, *extra_labels])
 
-def _durations(traffic: ServiceTraffic) -> Iterator[Sample]:
-    """Nothing of what is no HTTP."""
-    if not traffic.durations_total:
-        return
-    for within_s, count in traffic.durations.items():
-        yield "_bucket", {"le": f"{within_s:g}"}, count
-    yield "_bucket", {"le": "+Inf"}, traffic.durations_total
-    yield "_sum", {}, traffic.durations_s
-    yield "_count", {}, traffic.durations_total
-
-
-_FAMILIES: tuple[tuple[str, str, str, Samples], ...] = (
-    (
-        "requests_total",
-        "counter",
-        "Requests that were answered, and TCP connections (code_class tcp).",
-        lambda t: [("", {"code_class": name}, count) for name, count in t.requests.items()],
-    ),
-    ("errors_total", "counter", "Those of them that failed.", lambda t: [("", {}, t.errors_total)]),
-    ("request_duration_seconds", "histogram", "From a request to the end of its answer.", _durations),
-    ("received_bytes_total", "counter", "What instances were sent.", lambda t: [("", {}, t.received_bytes)]),
-    ("sent_bytes_total", "counter", "What instances have sent.", lambda t: [("", {}, t.sent_bytes)]),
-    ("open_connections", "gauge", "Connections to instances that are open.", lambda t: [("", {}, t.connections)]),
-    ("connections_total", "counter", "Connections to instances.", lambda t: [("", {}, t.connections_total)]),
-)
+    requests = counter("requests", "Completed requests, and TCP connections (code_class tcp).", "code_class")
+    errors = counter("errors", "Failed requests and TCP connections.")
+    durations = HistogramMetricFamily(f"{prefix}_request_duration_seconds", "HTTP request duration.", labels=labels)
+    received = counter("received_bytes", "Bytes received by instances.")
+    sent = counter("sent_bytes", "Bytes sent by instances.")
+    active = GaugeMetricFamily(f"{prefix}_open_connections", "Open connections to instances.", labels=labels)
+    connections = counter("connections", "Connections opened to instances.")
+    for stats in traffic:
+        values = [getattr(stats, label) for label in labels]
+        for code_class, count in stats.requests.items():
+            requests.add_metric([*values, code_class], count)
+        if stats.durations_total:
+            buckets = [(f"{bound_s:g}", count) for bound_s, count in stats.durations.items()]
+            durations.add_metric(values, [*buckets, ("+Inf", stats.durations_total)], stats.durations_s)
+        for family, value in (
+            (errors, stats.errors_total),
+            (received, stats.received_bytes),
+            (sent, stats.sent_bytes),
+            (active, stats.connections),
+            (connections, stats.connections_total),
+        ):
+            if value is not None:
+                family.add_metric(values, value)
+    return [family for family in (requests, errors, durations, received, sent, active, connections) if family.samples]

@@ -1,4 +1,4 @@
-"""Endpoints and routes as a person looks at them: with where they answer, and what they are doing."""
+"""Read models of gateway endpoints and routes."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
@@ -9,30 +9,33 @@ from pydantic import Field
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, OutlierDetection
 from iarnet.models.traffic import (
-    Backend,
-    Breaker,
+    CircuitBreakerStatus,
     Endpoint,
     EndpointLoad,
     EndpointState,
-    Protocol,
+    PortProtocol,
     RecentTraffic,
     Route,
+    RouteBackend,
     Service,
 )
-from iarnet.planning.route_resolution import Lead, Leading
+from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
-EXTERNAL = "external-"
+EXTERNAL_ENDPOINT_PREFIX = "external-"
 
 
 class EndpointPort(Value):
+    """A port of an endpoint, with its protocol."""
+
     port: int
-    protocol: Protocol
+    protocol: PortProtocol
 
 
 class EndpointView(Value):
-    """`external` ones no deployment touches. `load` and `health` are what the gateway says, where it answers.
+    """Status of an endpoint.
 
-    `ejected`: it has failed too often, and gets nothing for a while.
+    Deployments don't manage `external` endpoints. `load` and `health` come from the gateway, if it is available. An
+    `ejected` endpoint failed too often and temporarily receives no traffic.
     """
 
     instance: str = Field(examples=["iarnet-shop-api-r2-0"])
@@ -50,27 +53,29 @@ class EndpointView(Value):
 
 
 class RouteView(Value):
-    """`derived` ones come of a deployment: every port that the gateway serves. The others a user has added.
+    """Status of a route.
 
-    `inside` is where neighbours send what it takes, `listens` where the gateway takes that, `published` where users
-    send it; all are empty while the component is not served. `notes` say what of it is left out now, or can't be
-    reached, and why.
-    Derived ones have the `limits` and the `ejection` of their component, and say which limits are reached now
-    (`full`) and how much has been turned away because of them. `traffic` is that of an added one, which is among its
-    component's; None where it has led nobody.
+    Deployments create a `derived` route for every port that the gateway serves; users add the others. `inside` is the
+    address that other components call, `listens` is the gateway's listener for it, and `published` is the public
+    address. All three are empty while the component is not served. `notes` explain which parts are skipped or
+    unreachable.
+
+    Derived routes have their component's `limits` and `ejection`; `full` lists the limits currently reached, and
+    `refused_total` counts the resulting rejections. `traffic` is set for user-defined routes that have had traffic,
+    which also counts toward the component.
     """
 
     id: str = Field(examples=["orders-canary", "shop/api/8080/tcp"])
     app: AppName
     component: ComponentName
     port: int
-    protocol: Protocol | None
+    protocol: PortProtocol | None
     derived: bool
     hosts: tuple[str, ...] = ()
     path: str = ""
     headers: dict[str, str] = {}
     cookies: dict[str, str] = {}
-    to: tuple[Backend, ...]
+    to: tuple[RouteBackend, ...]
     mirror: ComponentName | None = None
     timeout_s: float | None = None
     retries: int | None = None
@@ -86,61 +91,69 @@ class RouteView(Value):
     traffic: RecentTraffic | None = None
 
 
-def endpoint_views(
+def build_endpoint_views(
     endpoints: Iterable[Endpoint], services: Sequence[Service], loads: Mapping[str, EndpointLoad]
 ) -> list[EndpointView]:
-    return [_endpoint(e, services, loads.get(e.instance)) for e in endpoints]
+    """Build endpoint views. `loads` is keyed by instance name."""
+    return [_endpoint_view(e, services, loads.get(e.instance)) for e in endpoints]
 
 
-def route_views(
+def build_route_views(
     routes: Iterable[Route],
     services: Sequence[Service],
     endpoints: Iterable[Endpoint],
     hosts: Mapping[str, str],
-    breakers: Mapping[str, Breaker],
-    closed: Mapping[str, str],
+    breakers: Mapping[str, CircuitBreakerStatus],
+    bind_errors: Mapping[str, str],
 ) -> list[RouteView]:
-    """Per component, the derived ones first. `hosts` maps providers to the names of their hosts; `breakers`, and why
-    what is `closed` can't be reached, are by the names of the services."""
-    leading = _leading(services, endpoints)
-    added = [_route(_lead(route, leading[route.app]), hosts) for route in routes]
-    found = [_derived(s, hosts, breakers.get(s.name), closed.get(s.name)) for s in services] + added
+    """Build route views, sorted by component with derived routes first.
+
+    `hosts` maps provider IDs to hostnames. `breakers` and `bind_errors` are keyed by service name.
+    """
+    resolvers = _build_resolvers(services, endpoints)
+    added = [_user_route_view(_resolve_route(route, resolvers[route.app]), hosts) for route in routes]
+    found = [_derived_route_view(s, hosts, breakers.get(s.name), bind_errors.get(s.name)) for s in services] + added
     return sorted(found, key=lambda r: (r.app, r.component, not r.derived, r.id, r.provider_id))
 
 
-def _leading(services: Iterable[Service], endpoints: Iterable[Endpoint]) -> dict[str, list[Leading[Service]]]:
-    """By app, one for each provider."""
-    there: dict[tuple[str, str], list[Service]] = defaultdict(list)
-    behind: dict[tuple[str, str], list[Endpoint]] = defaultdict(list)
+def _build_resolvers(
+    services: Iterable[Service], endpoints: Iterable[Endpoint]
+) -> dict[str, list[RouteResolver[Service]]]:
+    """Return each application's route resolvers, one per provider."""
+    services_by_key: dict[tuple[str, str], list[Service]] = defaultdict(list)
+    endpoints_by_key: dict[tuple[str, str], list[Endpoint]] = defaultdict(list)
     for service in services:
-        there[service.app, service.provider_id].append(service)
+        services_by_key[service.app, service.provider_id].append(service)
     for endpoint in endpoints:
-        behind[endpoint.app, endpoint.provider_id].append(endpoint)
-    found: dict[str, list[Leading[Service]]] = defaultdict(list)
-    for (app, provider_id), served in there.items():
-        found[app].append(Leading(served, behind[app, provider_id]))
+        endpoints_by_key[endpoint.app, endpoint.provider_id].append(endpoint)
+    found: dict[str, list[RouteResolver[Service]]] = defaultdict(list)
+    for (app, provider_id), served in services_by_key.items():
+        found[app].append(RouteResolver(served, endpoints_by_key[app, provider_id]))
     return found
 
 
-def _lead(route: Route, leading: Iterable[Leading[Service]]) -> Lead[Service]:
-    """Where its component is. Of an app that is stopped there is nothing to say."""
-    leads = [each.lead(route) for each in leading]
-    return next((lead for lead in leads if lead.at), leads[0] if leads else Lead(route, None))
+def _resolve_route(route: Route, resolvers: Iterable[RouteResolver[Service]]) -> ResolvedRoute[Service]:
+    """Resolve a route on the provider that serves its component. A stopped application yields no notes."""
+    candidates = [each.resolve(route) for each in resolvers]
+    return next(
+        (resolved for resolved in candidates if resolved.service),
+        candidates[0] if candidates else ResolvedRoute(route, None),
+    )
 
 
-def _route(lead: Lead[Service], hosts: Mapping[str, str]) -> RouteView:
-    where = _places(lead.at, hosts) if lead.at else {"protocol": None}
-    return RouteView(derived=False, notes=lead.notes, **lead.route.model_dump(), **where)
+def _user_route_view(resolved: ResolvedRoute[Service], hosts: Mapping[str, str]) -> RouteView:
+    addresses = _service_addresses(resolved.service, hosts) if resolved.service else {"protocol": None}
+    return RouteView(derived=False, notes=resolved.notes, **resolved.route.model_dump(), **addresses)
 
 
-def _endpoint(endpoint: Endpoint, services: Iterable[Service], load: EndpointLoad | None) -> EndpointView:
+def _endpoint_view(endpoint: Endpoint, services: Iterable[Service], load: EndpointLoad | None) -> EndpointView:
     key = (endpoint.app, endpoint.component, endpoint.provider_id)
     own = [s for s in services if (s.app, s.component, s.provider_id) == key]
     return EndpointView(
         **endpoint.model_dump(),
         ports=tuple(EndpointPort(port=s.port, protocol=s.protocol) for s in own),
         health=_health(load),
-        external=endpoint.instance.startswith(EXTERNAL),
+        external=endpoint.instance.startswith(EXTERNAL_ENDPOINT_PREFIX),
         load=load,
     )
 
@@ -151,28 +164,30 @@ def _health(load: EndpointLoad | None) -> Literal["healthy", "unhealthy", "eject
     return "healthy" if load.healthy else "ejected" if load.ejected else "unhealthy"
 
 
-def _derived(service: Service, hosts: Mapping[str, str], breaker: Breaker | None, closed: str | None) -> RouteView:
+def _derived_route_view(
+    service: Service, hosts: Mapping[str, str], breaker: CircuitBreakerStatus | None, bind_error: str | None
+) -> RouteView:
     return RouteView(
         **service.model_dump(include={"app", "component", "port", "limits", "ejection"}),
         **(breaker.model_dump(exclude={"service"}) if breaker else {}),
         id=service.name,
         derived=True,
-        to=(Backend(component=service.component, port=service.port),),
-        notes=(closed,) if closed else (),
-        **_places(service, hosts),
+        to=(RouteBackend(component=service.component, port=service.port),),
+        notes=(bind_error,) if bind_error else (),
+        **_service_addresses(service, hosts),
     )
 
 
-def _places(service: Service, hosts: Mapping[str, str]) -> dict[str, object]:
+def _service_addresses(service: Service, hosts: Mapping[str, str]) -> dict[str, object]:
     host = hosts.get(service.provider_id) or "localhost"
     return {
         "protocol": service.protocol,
         "provider_id": service.provider_id,
         "inside": f"{service.component}:{service.port}",
-        "listens": _joined(service.address, service.port),
-        "published": _joined(host, service.host_port) if service.host_port else "",
+        "listens": _join_host_port(service.address, service.port),
+        "published": _join_host_port(host, service.host_port) if service.host_port else "",
     }
 
 
-def _joined(host: str, port: int) -> str:
+def _join_host_port(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -1,68 +1,73 @@
-"""What goes through applications, beside what they are."""
+"""Adds the gateway's traffic statistics to application views."""
 
 from collections.abc import Mapping
 
-from api.context import Services
-from api.views.apps import AppTraffic, AppView, ComponentView, view
+from api.context import ApiContext
+from api.views.apps import AppTraffic, AppView, ComponentView, load_app_view
 from iarnet.errors import GatewayError
 from iarnet.gateway.base import Gateway
-from iarnet.models.analysis import Warning
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.traffic import RecentTraffic
 
-Recent = Mapping[tuple[str, str], RecentTraffic]
+TrafficByComponent = Mapping[tuple[str, str], RecentTraffic]
 
 
-async def recent(gateway: Gateway | None, app: str = "") -> Recent:
-    """By app and component. Nothing, while the gateway does not answer: what runs can be told without it."""
+async def fetch_component_traffic(gateway: Gateway | None, app: str = "") -> TrafficByComponent:
+    """Return recent traffic by application and component; empty if the gateway is unavailable."""
     try:
-        found = await gateway.traffic(app) if gateway else []
+        found = await gateway.traffic_stats(app) if gateway else []
     except GatewayError:
         return {}
     return {(t.app, t.component): t.recent for t in found if t.recent and not t.route}
 
 
-async def recent_by_route(gateway: Gateway | None, app: str = "") -> Mapping[str, RecentTraffic]:
-    """As `recent`, of routes that were added, by their IDs."""
+async def fetch_route_traffic(gateway: Gateway | None, app: str = "") -> Mapping[str, RecentTraffic]:
+    """Return the recent traffic of user-defined routes by ID; empty if the gateway is unavailable."""
     try:
-        return {t.route: t.recent for t in await gateway.traffic(app) if t.recent and t.route} if gateway else {}
+        return (
+            {t.route: t.recent for t in await gateway.traffic_stats(app) if t.recent and t.route} if gateway else {}
+        )
     except GatewayError:
         return {}
 
 
-async def measured_view(given: Services, app: str) -> AppView:
-    """Raises `NotFound`."""
-    found = measured(await view(given, app), await recent(given.gateway, app))
-    return found.model_copy(update={"warnings": (*found.warnings, *await _problems(given.gateway, app))})
+async def load_app_view_with_traffic(context: ApiContext, app: str) -> AppView:
+    """Load an application's view with its traffic and gateway warnings. Raises `NotFound`."""
+    found = add_traffic_stats(await load_app_view(context, app), await fetch_component_traffic(context.gateway, app))
+    return found.model_copy(update={"warnings": (*found.warnings, *await _gateway_warnings(context.gateway, app))})
 
 
-async def _problems(gateway: Gateway | None, app: str) -> list[Warning]:
-    """What keeps people from it although it runs."""
+async def _gateway_warnings(gateway: Gateway | None, app: str) -> list[AnalysisWarning]:
+    """Return warnings about gateway problems that make a running application unreachable."""
     try:
-        closed = await gateway.closed(app) if gateway else {}
+        bind_errors = await gateway.service_bind_errors(app) if gateway else {}
     except GatewayError as error:
-        return [Warning(code="gateway", message=f"nobody is led to it: {error.message}")]
-    return [Warning(code="gateway", message=f"{service}: {why}") for service, why in closed.items()]
+        return [AnalysisWarning(code="gateway", message=f"Traffic is not being routed: {error.message}")]
+    return [
+        AnalysisWarning(code="gateway", message=f"{service}: {reason}") for service, reason in bind_errors.items()
+    ]
 
 
-def measured(app: AppView, recent: Recent) -> AppView:
-    components = tuple(c.model_copy(update={"traffic": recent.get((app.name, c.name))}) for c in app.components)
-    return app.model_copy(update={"components": components, "traffic": _of_users(components)})
+def add_traffic_stats(app: AppView, traffic: TrafficByComponent) -> AppView:
+    """Return an application's view with traffic statistics added."""
+    components = tuple(c.model_copy(update={"traffic": traffic.get((app.name, c.name))}) for c in app.components)
+    return app.model_copy(update={"components": components, "traffic": _aggregate_public_traffic(components)})
 
 
-def _of_users(components: tuple[ComponentView, ...]) -> AppTraffic | None:
-    """Of what is published: the others are asked by the application itself, again for each request of a user."""
+def _aggregate_public_traffic(components: tuple[ComponentView, ...]) -> AppTraffic | None:
+    """Aggregate published components only; internal calls would count each user request several times."""
     entries = [c.traffic for c in components if c.traffic and c.addresses]
     if not entries:
         return None
     per_s = sum(t.requests_per_s for t in entries)
     return AppTraffic(
         requests_per_s=per_s,
-        mean_s=_weighted([(t.requests_per_s, t.mean_s) for t in entries]),
-        error_share=_weighted([(t.requests_per_s, t.error_share) for t in entries]),
+        mean_s=_weighted_mean([(t.requests_per_s, t.mean_s) for t in entries]),
+        error_share=_weighted_mean([(t.requests_per_s, t.error_share) for t in entries]),
     )
 
 
-def _weighted(values: list[tuple[float, float | None]]) -> float | None:
+def _weighted_mean(values: list[tuple[float, float | None]]) -> float | None:
     known = [(weight, value) for weight, value in values if value is not None]
     total = sum(weight for weight, _ in known)
     return sum(weight * value for weight, value in known) / total if total else None

@@ -1,4 +1,4 @@
-"""Arguments and options that several commands share, and how their text is read."""
+"""Arguments and options shared by several commands, and their parsers."""
 
 import re
 from collections.abc import Sequence
@@ -7,92 +7,147 @@ from typing import Annotated
 
 import typer
 
-from iarnet.cli.exit_codes import CANCELLED
-from iarnet.cli.session import Session
+from iarnet.cli.exit_codes import EXIT_CANCELLED
+from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
 
-APP_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
+_NAME_PATTERN = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
 
-App = Annotated[str, typer.Argument(metavar="APP", help="name of the application", show_default=False)]
-Component = Annotated[str, typer.Argument(metavar="COMPONENT", help="name of the component", show_default=False)]
-Set = Annotated[
+REVISION_PATTERN = r"r?(?P<revision>[0-9]{1,9})"
+_SET_HELP = (
+    "Set an override, such as web.replicas=2 or api.env.DEBUG=1. It is stored unencrypted; an empty "
+    "value removes it. Repeatable. KEY is COMPONENT.env.NAME or COMPONENT.FIELD, where FIELD is one "
+    "of: replicas, kind, image, command, port, publish, cpu, memory, storage, gpu, user, working_dir, "
+    "capabilities; health.type, .path, .service, .port, .command, .interval, .timeout, .start_period, "
+    ".retries; limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent."
+)
+
+AppArgument = Annotated[str, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
+ComponentArgument = Annotated[str, typer.Argument(metavar="COMPONENT", help="Component name.", show_default=False)]
+SetOption = Annotated[
     list[str] | None,
     typer.Option(
         "--set",
         metavar="KEY=VALUE",
-        help="change a setting, kept in the clear: web.replicas=2, api.env.DEBUG=1; repeatable",
+        help=_SET_HELP,
     ),
 ]
-Secret = Annotated[
+SecretOption = Annotated[
     list[str] | None,
-    typer.Option("--secret", metavar="KEY=NAME", help="use a stored secret: api.env.TOKEN=name; repeatable"),
+    typer.Option(
+        "--secret",
+        metavar="KEY=NAME",
+        help="Set COMPONENT.env.NAME or COMPONENT.file.NAME from a stored secret. Repeatable.",
+    ),
 ]
-Components = Annotated[
+ComponentsOption = Annotated[
     list[str] | None,
-    typer.Option("--component", "-c", metavar="NAME", help="only this one and what it needs; repeatable"),
+    typer.Option(
+        "--component", "-c", metavar="NAME", help="Deploy only this component and its dependencies. Repeatable."
+    ),
 ]
-OnFailure = Annotated[
-    str, typer.Option(metavar="auto|hold|rollback", help="keep what is healthy, or go back, when something fails")
+OnFailureOption = Annotated[
+    str,
+    typer.Option(
+        metavar="auto|hold|rollback",
+        help="What to do if the deployment fails. hold keeps the healthy instances for a retry; rollback "
+        "restores the previous revision; auto holds a first deployment and rolls back later ones. For "
+        "retry, auto reuses the policy of the retried deployment.",
+    ),
 ]
-Fetch = Annotated[bool, typer.Option("--fetch/--no-fetch", help="look for a new commit first")]
-Detach = Annotated[bool, typer.Option("--detach", "-d", help="only start it, don't wait for the end")]
-Yes = Annotated[bool, typer.Option("--yes", "-y", help="don't ask")]
-Name = Annotated[str | None, typer.Option(help="name of the application; else the repository's")]
-Ref = Annotated[str, typer.Option(help="branch, tag or commit; else the default branch")]
-Credential = Annotated[str | None, typer.Option(help="name of a stored secret: a token or a deploy key")]
-Subdir = Annotated[str, typer.Option(help="folder of the repository that holds the application")]
-Follow = Annotated[bool, typer.Option("--follow", "-f", help="go on with what comes next, until Ctrl-C")]
+FetchOption = Annotated[bool, typer.Option("--fetch/--no-fetch", help="Fetch the latest commit first.")]
+DetachOption = Annotated[bool, typer.Option("--detach", "-d", help="Return without waiting for the result.")]
+YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation prompt.")]
+NameOption = Annotated[
+    str | None, typer.Option(metavar="NAME", help="Application name. Defaults to the repository name.")
+]
+RefOption = Annotated[str, typer.Option(metavar="REF", help="Branch, tag or commit. Defaults to the default branch.")]
+CredentialOption = Annotated[
+    str | None, typer.Option(metavar="SECRET", help="Stored secret that holds a Git token or deploy key.")
+]
+SubdirOption = Annotated[str, typer.Option(metavar="DIR", help="Repository directory that contains the application.")]
+PortOption = Annotated[
+    int,
+    typer.Option(
+        "--port",
+        metavar="PORT",
+        help="Component port. Defaults to its first HTTP port.",
+        min=0,
+        max=65535,
+        show_default=False,
+    ),
+]
+FollowOption = Annotated[bool, typer.Option("--follow", "-f", help="Stream new output until Ctrl-C.")]
 
 
-def pairs(texts: Sequence[str] | None, option: str, *, example: str = "web.replicas=2") -> dict[str, str]:
-    """`["a=1", "b=x=y"]` -> `{"a": "1", "b": "x=y"}`. Raises `InvalidInput`."""
+def parse_key_values(texts: Sequence[str] | None, option: str, *, example: str = "web.replicas=2") -> dict[str, str]:
+    """Parse `KEY=VALUE` arguments, splitting at the first `=`. Raises `InvalidInput`."""
     found: dict[str, str] = {}
     for text in texts or ():
         key, equals, value = text.partition("=")
         if not equals or not key:
-            raise InvalidInput(f"`{text}` is not KEY=VALUE", where=option, hint=f"write {option} {example}")
+            raise InvalidInput(f"Expected KEY=VALUE, got `{text}`.", where=option, hint=f"Use {option} {example}.")
         if key in found:
-            raise InvalidInput(f"`{key}` is given twice", where=option, hint="give it once")
+            raise InvalidInput(f"`{key}` is specified more than once.", where=option, hint="Specify each key once.")
         found[key] = value
     return found
 
 
-def counts(texts: Sequence[str]) -> dict[str, int]:
-    """`["web=3"]` -> `{"web": 3}`. Raises `InvalidInput`."""
+def parse_replica_counts(texts: Sequence[str]) -> dict[str, int]:
+    """Parse `COMPONENT=N` arguments into replica counts. Raises `InvalidInput`."""
     bad = next((text for text in texts if not re.fullmatch(r"[^=]+=[0-9]{1,3}", text)), None)
     if bad is not None:
         words = re.split("[ =]", " ".join(texts))
-        name = next((word for word in words if is_app(word) and not word.isdigit()), "web")
+        name = next((word for word in words if is_app_name(word) and not word.isdigit()), "web")
         number = next((word for word in words if word.isdigit()), "2")
-        raise InvalidInput(f"`{bad}` is not COMPONENT=N", where="COMPONENT=N", hint=f"write {name}={number}")
-    return {key: int(value) for key, value in pairs(texts, "COMPONENT=N").items()}
+        raise InvalidInput(f"Expected COMPONENT=N, got `{bad}`.", where="COMPONENT=N", hint=f"Use {name}={number}.")
+    return {key: int(value) for key, value in parse_key_values(texts, "COMPONENT=N").items()}
 
 
-def is_app(text: str) -> bool:
-    """Whether it is the name of an application, and not an address or a path (`./shop`)."""
-    return APP_NAME.fullmatch(text) is not None
+def parse_revision(text: str) -> int:
+    """Parse a revision written as `r3` or `3`. Raises `typer.BadParameter`."""
+    match = re.fullmatch(REVISION_PATTERN, text)
+    if match is None or int(match["revision"]) < 1:
+        raise typer.BadParameter(f"{text!r} is not a revision such as r3 or 3.")
+    return int(match["revision"])
 
 
-def checked_component(text: str) -> str:
-    """Raises `InvalidInput` for what can't be a component's name."""
-    if APP_NAME.fullmatch(text):
+def is_app_name(text: str) -> bool:
+    """Return whether `text` is an application name rather than a URL or a path such as `./shop`."""
+    return _NAME_PATTERN.fullmatch(text) is not None
+
+
+def validate_app_name(text: str) -> str:
+    """Return `text` if it is a valid application name. Raises `InvalidInput`."""
+    if is_app_name(text):
         return text
     raise InvalidInput(
-        f"`{text}` can't be the name of a component", where="COMPONENT", hint="`iarnet status APP` lists them"
+        f"Invalid application name `{text}`.", where="APP", hint="List applications with `iarnet apps`."
     )
 
 
-def repository(text: str, cwd: Path) -> str:
-    """An address as the node can use it: a folder of this machine becomes `file://`."""
+def validate_component_name(text: str) -> str:
+    """Return `text` if it is a valid component name. Raises `InvalidInput`."""
+    if _NAME_PATTERN.fullmatch(text):
+        return text
+    raise InvalidInput(
+        f"Invalid component name `{text}`.", where="COMPONENT", hint="List components with `iarnet status APP`."
+    )
+
+
+def to_repository_url(text: str, cwd: Path) -> str:
+    """Return a repository URL for the node; a local directory becomes a `file://` URL."""
     path = (cwd / Path(text).expanduser()) if not re.match(r"[a-z+]+://|[^/]+@[^/]+:", text) else None
     return f"file://{path.resolve()}" if path and path.is_dir() else text
 
 
-def confirm(session: Session, question: str, *, yes: bool) -> None:
-    """Ask before what can't be undone. Raises `InvalidInput` where nobody can answer."""
+def confirm_action(session: CliSession, question: str, *, yes: bool) -> None:
+    """Prompt before an irreversible action. Raises `InvalidInput` if prompting is not possible."""
     if yes:
         return
-    if session.show.json or not session.show.err.is_terminal:
-        raise InvalidInput("nobody can be asked here", where="--yes", hint="give --yes when you are sure")
+    if session.output.json or not session.output.err.is_terminal:
+        raise InvalidInput(
+            "Confirmation required, but the session is not interactive.", where="--yes", hint="Pass --yes to confirm."
+        )
     if not typer.confirm(question, err=True):
-        raise typer.Exit(CANCELLED)
+        raise typer.Exit(EXIT_CANCELLED)

@@ -1,22 +1,33 @@
-"""Exit codes, for scripts. `docs/cli.md` lists them."""
+"""Process exit codes. They are documented in `docs/cli.md`."""
 
 from iarnet import errors
 
-OK, FAILED, USAGE, REFUSED, NOT_FOUND, CONFLICT, UNREACHABLE, CANCELLED, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
+(
+    EXIT_OK,
+    EXIT_FAILED,
+    EXIT_USAGE,
+    EXIT_REJECTED,
+    EXIT_NOT_FOUND,
+    EXIT_CONFLICT,
+    EXIT_UNREACHABLE,
+    EXIT_CANCELLED,
+    EXIT_INTERRUPTED,
+) = 0, 1, 2, 3, 4, 5, 6, 7, 130
 
-_FIRST_MATCH: tuple[tuple[type[errors.IarnetError], int], ...] = (
-    (errors.NodeUnreachable, UNREACHABLE),
-    (errors.Cancelled, CANCELLED),
-    (errors.NotFound, NOT_FOUND),
-    (errors.RepositoryNotFound, NOT_FOUND),
-    (errors.RefNotFound, NOT_FOUND),
-    (errors.BadRequest, REFUSED),
-    (errors.Unauthorized, REFUSED),
-    (errors.Forbidden, REFUSED),
-    (errors.AccessDenied, REFUSED),
-    (errors.Conflict, CONFLICT),
+_EXIT_CODES: tuple[tuple[type[errors.IarnetError], int], ...] = (
+    (errors.NodeUnreachable, EXIT_UNREACHABLE),
+    (errors.Cancelled, EXIT_CANCELLED),
+    (errors.NotFound, EXIT_NOT_FOUND),
+    (errors.RepositoryNotFound, EXIT_NOT_FOUND),
+    (errors.RefNotFound, EXIT_NOT_FOUND),
+    (errors.BadRequest, EXIT_REJECTED),
+    (errors.Unauthorized, EXIT_REJECTED),
+    (errors.Forbidden, EXIT_REJECTED),
+    (errors.AccessDenied, EXIT_REJECTED),
+    (errors.Conflict, EXIT_CONFLICT),
 )
 
 
-def exit_code(error: errors.IarnetError) -> int:
-    return next((code for kind, code in _FIRST_MATCH if isinstance(error, kind)), FAILED)
+def exit_code_for(error: errors.IarnetError) -> int:
+    """Return the exit code for an error."""
+    return next((code for kind, code in _EXIT_CODES if isinstance(error, kind)), EXIT_FAILED)

@@ -1,4 +1,4 @@
-"""The program `iarnet`."""
+"""Entry point and command tree of the `iarnet` CLI."""
 
 import gc
 import os
@@ -17,6 +17,8 @@ from iarnet.cli.commands import (
     changes,
     doctor,
     domains,
+    events,
+    exec,
     logs,
     node,
     providers,
@@ -24,85 +26,107 @@ from iarnet.cli.commands import (
     secrets,
     traffic,
 )
-from iarnet.cli.exit_codes import INTERRUPTED, exit_code
-from iarnet.cli.output import Show
-from iarnet.cli.session import Session
-from iarnet.cli.suggestions import meant
+from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
+from iarnet.cli.help import PlainHelpCommand, format_command_sections
+from iarnet.cli.output import ConsoleOutput
+from iarnet.cli.session import CliSession
+from iarnet.cli.suggestions import suggest_command
 from iarnet.errors import IarnetError
 
-EVERYWHERE = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--data-dir": 1}
-EPILOG = "Every command also takes --json, --server, --token, --config and --data-dir: see `iarnet --help`."
+GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--data-dir": 1}
+"""Global options and the number of values that each takes."""
+_EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
+HELP_SECTIONS = {
+    "Deploy": ("deploy", "import", "analyze", "plan", "retry", "rollback", "cancel"),
+    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "secrets"),
+    "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
+    "Traffic": ("domains", "routes", "endpoints", "authority"),
+    "Node and providers": ("up", "api", "worker", "providers", "reconcile", "doctor", "config", "version"),
+}
 
 
-class Iarnet(TyperGroup):
-    """Takes the options that all commands share in any place, and turns errors into words and exit codes."""
+class RootCommandGroup(TyperGroup):
+    """Root command group: accepts global options in any position and maps errors to exit codes."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        return super().parse_args(ctx, _hoisted(args))
+        """Move global options to the front, then parse."""
+        return super().parse_args(ctx, _hoist_global_options(args))
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
-        if not ctx.resilient_parsing and (known := meant(args[0])):
-            ctx.fail(f"No such command {args[0]!r}. Here that is {known}.")
+        """Look up a command, suggesting the equivalent of one that is known from other tools."""
+        if not ctx.resilient_parsing and (suggestion := suggest_command(args[0])):
+            ctx.fail(f"No such command {args[0]!r}. {suggestion}")
         return super().resolve_command(ctx, args)
 
+    def format_commands(self, ctx: Any, formatter: Any) -> None:
+        """List the commands by section."""
+        format_command_sections(self, HELP_SECTIONS, formatter)
+
     def invoke(self, ctx: Any) -> Any:
+        """Run the command, printing errors without a traceback."""
         try:
             return super().invoke(ctx)
         except IarnetError as error:
-            _show_of(ctx).error(error)
-            raise typer.Exit(exit_code(error)) from error
+            _get_output(ctx).print_error(error)
+            raise typer.Exit(exit_code_for(error)) from error
         except KeyboardInterrupt:
-            raise typer.Exit(INTERRUPTED) from None
+            raise typer.Exit(EXIT_INTERRUPTED) from None
         except BrokenPipeError:
-            # Whoever read our output has seen enough; the interpreter must not complain while it closes.
+            # The reader closed the pipe. Redirect stdout so that the flush at exit does not fail too.
             os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
             raise typer.Exit(0) from None
 
 
-class Listing(TyperGroup):
-    """Without the name of a command it is `ls`: `iarnet apps`, `iarnet routes shop`."""
+class DefaultListGroup(TyperGroup):
+    """Command group that defaults to `ls`, as in `iarnet apps` and `iarnet routes shop`."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        takes = any(parameter.param_type_name == "argument" for parameter in self.commands["ls"].params)
-        # While a shell completes, there may be more to come.
-        if not ctx.resilient_parsing and (not args or (takes and args[0] not in (*self.commands, "--help"))):
+        """Insert `ls` if the arguments name no subcommand."""
+        takes_argument = any(parameter.param_type_name == "argument" for parameter in self.commands["ls"].params)
+        # During shell completion the arguments may be incomplete.
+        if not ctx.resilient_parsing and (not args or (takes_argument and args[0] not in (*self.commands, "--help"))):
             args = ["ls", *args]
         return super().parse_args(ctx, args)
 
 
 def main() -> None:
+    """Run the CLI."""
     try:
         _program()
     finally:
-        # Else the interpreter looks through all that was imported, several times, before it ends: 0.2 s.
+        # Skip the garbage collection passes at exit, which take 0.2 s.
         gc.freeze()
 
 
-def _version(wanted: bool) -> None:
-    if wanted:
+def _print_version(requested: bool) -> None:
+    if requested:
         typer.echo(f"iarnet {installed_version('iarnet')}")
         raise typer.Exit
 
 
-def _options(
+def _create_session(
     ctx: typer.Context,
-    as_json: Annotated[bool, typer.Option("--json", help="one JSON document, or one a line for streams")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON; streams print one object per line.")] = False,
     server: Annotated[
-        str | None, typer.Option(help="address of the node; else IARNET_SERVER or the one here")
+        str | None, typer.Option(metavar="URL", help="Node URL. Defaults to IARNET_SERVER or the local node.")
     ] = None,
-    token: Annotated[str | None, typer.Option(help="its token; else IARNET_TOKEN or the one here")] = None,
+    token: Annotated[
+        str | None,
+        typer.Option("--token", metavar="TOKEN", help="API token. Defaults to IARNET_TOKEN or the local token."),
+    ] = None,
     config: Annotated[
-        Path | None, typer.Option(help="configuration file; else IARNET_CONFIG or ./config.yaml")
+        Path | None,
+        typer.Option(metavar="FILE", help="Configuration file. Defaults to IARNET_CONFIG or ./config.yaml."),
     ] = None,
-    data_dir: Annotated[Path | None, typer.Option(help="data directory of the node")] = None,
+    data_dir: Annotated[Path | None, typer.Option(metavar="DIR", help="The node's data directory.")] = None,
     version: Annotated[
-        bool, typer.Option("--version", help="the same as `iarnet version`", callback=_version, is_eager=True)
+        bool, typer.Option("--version", help="Show the version and exit.", callback=_print_version, is_eager=True)
     ] = False,
 ) -> None:
-    """A Git URL goes in, a running application comes out."""
+    """Deploy and manage applications from Git repositories."""
     environ = dict(os.environ)
-    ctx.obj = Session(
-        show=Show(as_json=as_json, environ=environ),
+    ctx.obj = CliSession(
+        output=ConsoleOutput(as_json=as_json, environ=environ),
         environ=environ,
         cwd=Path.cwd(),
         config=config,
@@ -112,91 +136,116 @@ def _options(
     )
 
 
-def _build() -> typer.Typer:
-    made = typer.Typer(
-        cls=Iarnet, callback=_options, no_args_is_help=True, pretty_exceptions_enable=False, rich_markup_mode=None
+def _build_app() -> typer.Typer:
+    root = typer.Typer(
+        cls=RootCommandGroup,
+        callback=_create_session,
+        no_args_is_help=True,
+        pretty_exceptions_enable=False,
+        rich_markup_mode=None,
     )
-    for start in (node.up, node.api, node.worker):
-        made.command(epilog=EPILOG)(start)
-    made.command("import", epilog=EPILOG)(apps.import_)
-    made.command(epilog=EPILOG)(analyze.analyze)
-    made.command(epilog=EPILOG)(apps.plan)
-    made.command(epilog=EPILOG)(changes.deploy)
-    made.command(epilog=EPILOG)(apps.status)
-    made.command(epilog=EPILOG)(logs.logs)
-    made.command("exec", context_settings={"allow_interspersed_args": False})(logs.execute)
-    made.command(epilog=EPILOG)(logs.events)
-    made.command(epilog=EPILOG)(changes.stop)
-    made.command(epilog=EPILOG)(changes.start)
-    made.command(epilog=EPILOG)(changes.restart)
-    made.command(epilog=EPILOG)(changes.scale)
-    made.command(epilog=EPILOG)(changes.delete)
-    made.command(epilog=EPILOG)(changes.retry)
-    made.command(epilog=EPILOG)(changes.fork)
-    made.command(epilog=EPILOG)(changes.rollback)
-    made.command(epilog=EPILOG)(changes.cancel)
-    made.command(epilog=EPILOG)(node.replay)
-    made.command(epilog=EPILOG)(apps.why)
-    made.command(epilog=EPILOG)(traffic.endpoints)
-    made.add_typer(
-        _group(ls=traffic.ls, add=traffic.add, rm=traffic.rm),
-        name="routes",
-        help="Which requests go where; without a command it lists them.",
-    )
-    made.add_typer(
-        _group(ls=domains.ls, add=domains.add, rm=domains.rm),
-        name="domains",
-        help="Names under which people reach applications; without a command it lists them.",
-    )
-    made.command(epilog=EPILOG)(ca.authority)
-    made.add_typer(_group(ls=apps.ls), name="apps", help="Lists all applications.")
-    made.add_typer(
-        _group(ls=providers.ls, add=providers.add, test=providers.test, rm=providers.rm),
-        name="providers",
-        help="Where things run; without a command it lists them.",
-    )
-    made.add_typer(
-        _group(set=secrets.set_, ls=secrets.ls, rm=secrets.rm),
-        name="secrets",
-        help="Values that are stored sealed; without a command it lists their names.",
-    )
-    made.command(epilog=EPILOG)(reconcile.reconcile)
-    made.command(epilog=EPILOG)(doctor.doctor)
-    made.command(epilog=EPILOG)(node.config)
-    made.command(epilog=EPILOG)(node.version)
-    return made
-
-
-def _group(**commands: Any) -> typer.Typer:
-    made = typer.Typer(cls=Listing, rich_markup_mode=None)
+    commands: dict[str, Any] = {
+        "deploy": changes.deploy_app,
+        "import": apps.import_app,
+        "analyze": analyze.analyze,
+        "plan": apps.show_plan,
+        "retry": changes.retry_app,
+        "rollback": changes.roll_back_app,
+        "cancel": changes.cancel_change,
+        "start": changes.start_app,
+        "stop": changes.stop_app,
+        "restart": changes.restart_app,
+        "scale": changes.scale_app,
+        "delete": changes.delete_app,
+        "status": apps.show_status,
+        "logs": logs.show_logs,
+        "events": events.show_events,
+        "why": apps.explain_placement,
+        "replay": node.replay_run,
+        "endpoints": traffic.list_endpoints,
+        "authority": ca.print_ca_certificate,
+        "up": node.start_node,
+        "api": node.start_api_server,
+        "worker": node.start_worker,
+        "reconcile": reconcile.reconcile_providers,
+        "doctor": doctor.run_doctor,
+        "config": node.show_config,
+        "version": node.show_version,
+    }
     for name, command in commands.items():
-        made.command(name, epilog=EPILOG)(command)
-    return made
+        root.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
+    root.command("exec", cls=PlainHelpCommand, context_settings={"allow_interspersed_args": False})(exec.exec_command)
+    for group in (
+        _build_group("apps", "List applications.", ls=apps.list_apps),
+        _build_group(
+            "routes",
+            "List and manage traffic routes.",
+            ls=traffic.list_routes,
+            add=traffic.add_route,
+            rm=traffic.remove_route,
+        ),
+        _build_group(
+            "domains",
+            "List and manage domains.",
+            ls=domains.list_domains,
+            add=domains.add_domain,
+            rm=domains.remove_domain,
+        ),
+        _build_group(
+            "secrets",
+            "List and manage secrets.",
+            ls=secrets.list_secrets,
+            set=secrets.set_secret,
+            rm=secrets.delete_secret,
+        ),
+        _build_group(
+            "providers",
+            "List and manage providers.",
+            ls=providers.list_providers,
+            add=providers.add_provider,
+            test=providers.check_provider,
+            rm=providers.remove_provider,
+        ),
+    ):
+        root.add_typer(group, name=group.info.name)
+    return root
 
 
-def _hoisted(args: list[str]) -> list[str]:
-    """`status shop --json` -> `--json status shop`; nothing after `--` or `exec` is touched."""
+def _build_group(name: str, summary: str, **commands: Any) -> typer.Typer:
+    group = typer.Typer(
+        name=name, help=f"{summary}\n\nThe default command is `ls`.", cls=DefaultListGroup, rich_markup_mode=None
+    )
+    for command_name, command in commands.items():
+        group.command(command_name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
+    return group
+
+
+def _hoist_global_options(args: list[str]) -> list[str]:
+    """Move global options to the front (`status shop --json` -> `--json status shop`).
+
+    Arguments after `--` or `exec` are left in place.
+    """
     front: list[str] = []
     rest: list[str] = []
-    left = list(args)
-    while left:
-        arg = left.pop(0)
+    remaining = list(args)
+    while remaining:
+        arg = remaining.pop(0)
         if arg == "--" or (arg == "exec" and not rest):
-            rest += [arg, *left]
+            rest += [arg, *remaining]
             break
         name, equals, _ = arg.partition("=")
-        if name not in EVERYWHERE:
+        if name not in GLOBAL_OPTIONS:
             rest.append(arg)
             continue
         front.append(arg)
-        if EVERYWHERE[name] and not equals and left:
-            front.append(left.pop(0))
+        if GLOBAL_OPTIONS[name] and not equals and remaining:
+            front.append(remaining.pop(0))
     return front + rest
 
 
-def _show_of(ctx: Any) -> Show:
-    return ctx.obj.show if isinstance(ctx.obj, Session) else Show(as_json=False, environ={})
+def _get_output(ctx: Any) -> ConsoleOutput:
+    return ctx.obj.output if isinstance(ctx.obj, CliSession) else ConsoleOutput(as_json=False, environ={})
 
 
-app = _build()
+app = _build_app()
 _program = get_command(app)

@@ -1,4 +1,4 @@
-"""What the terminal sees: text for people, JSON for programs; errors as what, where and hint."""
+"""Terminal output: text, tables, JSON and errors."""
 
 import json
 import sys
@@ -12,7 +12,7 @@ from rich.text import Text
 
 from iarnet.errors import IarnetError
 
-STYLES = {
+_STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "ok", "ready"),
     "bold red": ("failed", "fail", "unreachable"),
     "yellow": (
@@ -31,8 +31,8 @@ STYLES = {
 }
 
 
-class Show:
-    """Results go to standard output, everything else to standard error. `live`: rows may be drawn again."""
+class ConsoleOutput:
+    """Writes results to stdout and everything else to stderr. `live` is true if progress can be redrawn in place."""
 
     def __init__(self, *, as_json: bool, environ: Mapping[str, str]) -> None:
         color = None if not environ.get("NO_COLOR") else True
@@ -41,43 +41,46 @@ class Show:
         self.err = _console(sys.stderr, color)
         self.live = self.err.is_terminal and not environ.get("CI") and environ.get("TERM") != "dumb"
 
-    def document(self, value: Any) -> None:
-        """One JSON document."""
-        self._write(json.dumps(plain(value), indent=2, ensure_ascii=False))
+    def print_json(self, value: Any) -> None:
+        """Print an indented JSON document."""
+        self._write(json.dumps(_to_jsonable(value), indent=2, ensure_ascii=False))
 
-    def line(self, value: Any) -> None:
-        """One JSON document of a stream, on one line."""
-        self._write(json.dumps(plain(value), ensure_ascii=False))
+    def print_json_line(self, value: Any) -> None:
+        """Print one item of a stream as a single line of JSON."""
+        self._write(json.dumps(_to_jsonable(value), ensure_ascii=False))
 
-    def result(self, value: Any, text: str = "") -> None:
-        """The document with `--json`, the text without."""
+    def print_result(self, value: Any, text: str = "") -> None:
+        """Print `value` as JSON with `--json`, otherwise `text`."""
         if self.json:
-            self.document(value)
+            self.print_json(value)
         elif text:
-            self.text(text)
+            self.print_text(text)
 
-    def text(self, text: str, style: str = "") -> None:
-        self.out.print(Text(printable(text), style=style))
+    def print_text(self, text: str, style: str = "") -> None:
+        """Print text to stdout."""
+        self.out.print(Text(sanitize_text(text), style=style))
 
-    def note(self, text: str, style: str = "") -> None:
-        """For people only, on standard error."""
-        self.err.print(Text(printable(text), style=style))
+    def print_note(self, text: str, style: str = "") -> None:
+        """Print a message to stderr."""
+        self.err.print(Text(sanitize_text(text), style=style))
 
-    def table(self, columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> None:
-        self.out.print(table(columns, rows))
+    def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> None:
+        """Print a table to stdout."""
+        self.out.print(build_table(columns, rows))
 
-    def error(self, error: IarnetError) -> None:
+    def print_error(self, error: IarnetError) -> None:
+        """Print an error to stderr, with its code, location, hint and log tail."""
         if self.json:
             sys.stderr.write(json.dumps({"error": error.details()}, ensure_ascii=False) + "\n")
             return
-        what = of_component(error.component, error.message)
-        self.err.print(Text.assemble(("error: ", "bold red"), printable(what), (f"  [{error.code}]", "dim")))
-        if error.where:
-            self.note(f"  where: {error.where}")
+        headline = prefix_component(error.component, error.message)
+        self.err.print(Text.assemble(("error: ", "bold red"), sanitize_text(headline), (f"  [{error.code}]", "dim")))
+        if error.where and error.where not in headline:
+            self.print_note(f"  where: {error.where}")
         if error.hint:
-            self.note(f"  hint:  {error.hint}")
+            self.print_note(f"  hint:  {error.hint}")
         for line in error.log:
-            self.note(f"  | {line}", style="dim")
+            self.print_note(f"  | {line}", style="dim")
 
     def _write(self, text: str) -> None:
         sys.stdout.write(text + "\n")
@@ -85,39 +88,40 @@ class Show:
 
 
 def _console(file: TextIO, no_color: bool | None) -> Console:
-    # A file or a pipe has no edge to fold lines at: `iarnet apps ls | grep` must find whole words.
+    # Don't wrap in files and pipes: `iarnet apps ls | grep` must see whole words.
     width = None if file.isatty() else 10_000
     return Console(file=file, no_color=no_color, width=width, highlight=False, soft_wrap=True)
 
 
-def table(columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> Table:
-    drawn = Table(box=None, pad_edge=False, header_style="bold")
+def build_table(columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> Table:
+    """Build a borderless table, with control characters replaced in its cells."""
+    result = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
-        drawn.add_column(column, overflow="fold")
+        result.add_column(column, overflow="fold")
     for row in rows:
-        drawn.add_row(*(cell if isinstance(cell, Text) else Text(printable(str(cell))) for cell in row))
-    return drawn
+        result.add_row(*(cell if isinstance(cell, Text) else Text(sanitize_text(str(cell))) for cell in row))
+    return result
 
 
-def of_component(component: str, message: str) -> str:
-    """The message, which says whom it is about."""
+def prefix_component(component: str, message: str) -> str:
+    """Prefix a message with the component's name, unless it already starts with it."""
     return message if message.startswith(component) else f"{component}: {message}"
 
 
-def styled(status: str) -> Text:
-    """A status in the colour that it has everywhere."""
-    return Text(status, style=next((style for style, names in STYLES.items() if status in names), ""))
+def style_status(status: str) -> Text:
+    """Return a status in its standard color."""
+    return Text(status, style=next((style for style, names in _STATUS_STYLES.items() if status in names), ""))
 
 
-def plain(value: Any) -> Any:
-    """Models become JSON types, also inside of lists and mappings."""
+def _to_jsonable(value: Any) -> Any:
+    """Convert models to JSON types, recursing into lists and mappings."""
     if isinstance(value, BaseModel):
         return value.model_dump(mode="json")
     if isinstance(value, Mapping):
-        return {key: plain(item) for key, item in value.items()}
-    return [plain(item) for item in value] if isinstance(value, (list, tuple)) else value
+        return {key: _to_jsonable(item) for key, item in value.items()}
+    return [_to_jsonable(item) for item in value] if isinstance(value, (list, tuple)) else value
 
 
-def printable(text: str) -> str:
-    """Without control characters: what a container logs must not steer the terminal."""
+def sanitize_text(text: str) -> str:
+    """Replace control characters, so that container output can't inject terminal escape sequences."""
     return "".join(c if c.isprintable() or c in "\n\t" else "\ufffd" for c in text)

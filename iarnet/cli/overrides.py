@@ -1,40 +1,47 @@
-"""What `--set` and `--secret` change of an application."""
+"""Parsing of the `--set` and `--secret` options."""
 
 import re
 import shlex
 from collections.abc import Sequence
 
-from iarnet.cli.arguments import is_app, pairs
-from iarnet.cli.session import Session
+from iarnet.cli.arguments import is_app_name, parse_key_values
+from iarnet.cli.session import CliSession
 from iarnet.errors import InvalidInput
 
-_SHORT = re.compile(r"((?P<component>[a-z0-9-]+)\.)?(?P<name>[A-Za-z_][A-Za-z0-9_]*)")
+_SHORT_KEY = re.compile(r"((?P<component>[a-z0-9-]+)\.)?(?P<name>[A-Za-z_][A-Za-z0-9_]*)")
 _EXAMPLES = {"--set": "web.replicas=2", "--secret": "web.env.TOKEN=name"}
 
 
-def inputs(
-    session: Session, app: str, settings: Sequence[str] | None, secrets: Sequence[str] | None
+def parse_overrides(
+    session: CliSession, app: str, settings: Sequence[str] | None, secrets: Sequence[str] | None
 ) -> dict[str, dict[str, str]]:
-    """`settings` and `secrets` as the node takes them. `app` may be an address. Raises `InvalidInput`."""
+    """Return the `settings` and `secrets` of a request body. `app` may be a URL. Raises `InvalidInput`."""
     return {
-        "settings": _read(session, app, settings, "--set"),
-        "secrets": _read(session, app, secrets, "--secret"),
+        "settings": _parse_option(session, app, settings, "--set"),
+        "secrets": _parse_option(session, app, secrets, "--secret"),
     }
 
 
-def _read(session: Session, app: str, texts: Sequence[str] | None, option: str) -> dict[str, str]:
-    found = pairs(texts, option, example=_EXAMPLES[option])
-    for key, value in found.items():
-        short = _SHORT.fullmatch(key)
-        # Fields of a component are in small letters; other names are those of its environment.
+def _parse_option(session: CliSession, app: str, texts: Sequence[str] | None, option: str) -> dict[str, str]:
+    overrides = parse_key_values(texts, option, example=_EXAMPLES[option])
+    for key, value in overrides.items():
+        if option == "--set" and key.partition(".")[2] == "memory" and re.fullmatch(r"[1-9][0-9]{0,5}", value):
+            message = f"`{key}={value}` has no unit and would mean {value} bytes."
+            raise InvalidInput(message, where=option, hint=f"Use `--set {key}={value}Mi`.")
+        short = _SHORT_KEY.fullmatch(key)
+        # Component fields are lowercase; any other name is taken to be an environment variable.
         if short and (not short["component"] or not key.islower()):
-            names = [short["component"]] if short["component"] else _components(session, app)
+            names = [short["component"]] if short["component"] else _fetch_component_names(session, app)
             field = short["name"] if short["name"].islower() else f"env.{short['name']}"
-            whole = f"{names[0] if len(names) == 1 else 'COMPONENT'}.{field}={value}"
-            hint = f"write {option} {shlex.quote(whole)}" + (f"; it has {', '.join(names)}" if names[1:] else "")
-            raise InvalidInput(f"`{key}` is neither COMPONENT.env.NAME nor a field", where=option, hint=hint)
-    return found
+            corrected = f"{names[0] if len(names) == 1 else 'COMPONENT'}.{field}={value}"
+            hint = f"Use `{option} {shlex.quote(corrected)}`." + (
+                f" Components: {', '.join(names)}." if names[1:] else ""
+            )
+            raise InvalidInput(
+                f"Invalid key `{key}`: expected COMPONENT.FIELD or COMPONENT.env.NAME.", where=option, hint=hint
+            )
+    return overrides
 
 
-def _components(session: Session, app: str) -> list[str]:
-    return [c["name"] for c in session.node.get("apps", app)["components"]] if is_app(app) else []
+def _fetch_component_names(session: CliSession, app: str) -> list[str]:
+    return [c["name"] for c in session.client.get("apps", app)["components"]] if is_app_name(app) else []

@@ -1,4 +1,4 @@
-"""Watching a run until it ends: rows that are drawn again on a terminal, one line a change elsewhere."""
+"""Displays a run's progress: a live table on a terminal, otherwise one line per update."""
 
 import time
 from collections.abc import Iterator
@@ -11,75 +11,78 @@ from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from iarnet.cli.output import Show, printable, styled, table
-from iarnet.cli.session import Session
-from iarnet.errors import Cancelled, IarnetError, NodeUnreachable, error_from
+from iarnet.cli.output import ConsoleOutput, build_table, sanitize_text, style_status
+from iarnet.cli.session import CliSession
+from iarnet.errors import Cancelled, IarnetError, NodeUnreachable, error_from_details
 
-PATIENCE_S, PAUSE_S = 60.0, 1.0
+_RECONNECT_TIMEOUT_S, _RECONNECT_DELAY_S = 60.0, 1.0
 
 
 @dataclass(frozen=True)
-class Ended:
-    """`result` is what the workflow returned, None when it failed."""
+class RunOutcome:
+    """A finished run. `result` is the workflow's return value, or None if it failed."""
 
     run: dict[str, Any]
     progress: dict[str, Any]
     result: dict[str, Any] | None
 
     def document(self) -> dict[str, Any]:
+        """Return the run, its final progress and its result as one JSON object."""
         return {**self.run, "progress": self.progress, "result": self.result}
 
 
-def follow(session: Session, run: dict[str, Any]) -> Ended:
-    """Until the end of the run. Raises the error that it failed with, `Cancelled` when it was cancelled.
+def follow_run(session: CliSession, run: dict[str, Any]) -> RunOutcome:
+    """Display a run's progress until it ends. Raises the error that it failed with, or `Cancelled`.
 
-    Ctrl-C leaves it going and says so.
+    Ctrl-C only detaches; the run continues.
     """
     try:
-        ended = _watch(session, run)
+        outcome = _render_until_done(session, run)
     except KeyboardInterrupt:
-        _detached(session.show, run)
+        _print_detach_notice(session.output, run)
         raise
-    if error := _error_of(ended):
-        if session.show.json:
-            session.show.document(ended.document())
-        for left in ended.progress.get("rollback_leftovers", ()):
-            session.show.note(f"not undone: {left}", style="yellow")
+    if error := _outcome_error(outcome):
+        if session.output.json:
+            session.output.print_json(outcome.document())
+        for leftover in outcome.progress.get("rollback_leftovers", ()):
+            session.output.print_note(f"not rolled back: {leftover}", style="yellow")
         raise error
-    return ended
+    return outcome
 
 
-def _watch(session: Session, run: dict[str, Any]) -> Ended:
-    with _drawing(session.show, _title(run)) as drawing:
-        for name, data in _patiently(session, run):
+def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:
+    with _select_renderer(session.output, _title(run)) as renderer:
+        for name, data in _stream_with_reconnect(session, run):
             if name == "done":
-                drawing.draw(data["progress"])
-                return Ended(run, data["progress"], data.get("result"))
-            drawing.draw(data)
-    raise NodeUnreachable("the node stopped telling about the run", where=str(run["follow"]), hint=_again(run))
+                renderer.draw(data["progress"])
+                return RunOutcome(run, data["progress"], data.get("result"))
+            renderer.draw(data)
+    raise NodeUnreachable(
+        "The progress stream ended before the run finished.", where=str(run["follow"]), hint=_inspect_hint(run)
+    )
 
 
-def _patiently(session: Session, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """A node that restarts carries on with the run, so a lost connection is made again for a minute."""
+def _stream_with_reconnect(session: CliSession, run: dict[str, Any]) -> Iterator[tuple[str, Any]]:
+    """Yield a run's events, reconnecting for up to a minute, because a restarted node resumes the run."""
     path = _path(run)
     lost_at = 0.0
     while True:
         try:
-            for event in session.node.follow(*path, "events"):
+            for event in session.client.follow(*path, "events"):
                 lost_at = 0.0
                 yield event
             return
         except NodeUnreachable:
             if not lost_at:
-                session.show.note("connection lost, trying again", style="yellow")
+                session.output.print_note("Connection lost; reconnecting.", style="yellow")
                 lost_at = time.monotonic()
-            if time.monotonic() - lost_at > PATIENCE_S:
+            if time.monotonic() - lost_at > _RECONNECT_TIMEOUT_S:
                 raise
-            time.sleep(PAUSE_S)
+            time.sleep(_RECONNECT_DELAY_S)
 
 
 def _title(run: dict[str, Any]) -> str:
-    """`change.shop` -> `shop`, `import.shop.main` -> `import shop`."""
+    """Return a run's title: `change.shop` -> `shop`, `import.shop.main` -> `import shop`."""
     kind, app, *_ = str(run["workflow_id"]).split(".")
     return app if kind == "change" else f"{kind} {app}"
 
@@ -88,91 +91,102 @@ def _path(run: dict[str, Any]) -> list[str]:
     return [unquote(part) for part in str(run["follow"]).removeprefix("/api/v1/").split("/")]
 
 
-def _error_of(ended: Ended) -> IarnetError | None:
-    status = str(ended.progress.get("status"))
-    if failure := ended.progress.get("failure"):
-        return error_from(failure)
+def _outcome_error(outcome: RunOutcome) -> IarnetError | None:
+    status = str(outcome.progress.get("status"))
+    if failure := outcome.progress.get("failure"):
+        return error_from_details(failure)
     if status == "cancelled":
-        return Cancelled("the run was cancelled", hint=f"`iarnet status {ended.progress['app']}` shows what is there")
-    return None if status == "succeeded" else IarnetError(f"the run ended as {status}", hint=_again(ended.run))
+        return Cancelled(
+            "The run was cancelled.", hint=f"Check the current state with `iarnet status {outcome.progress['app']}`."
+        )
+    return (
+        None
+        if status == "succeeded"
+        else IarnetError(f"The run ended with status {status}.", hint=_inspect_hint(outcome.run))
+    )
 
 
-def _again(run: dict[str, Any]) -> str:
-    return f"look at it at {run['url']}" if run.get("url") else "`iarnet events APP` tells what happened"
+def _inspect_hint(run: dict[str, Any]) -> str:
+    return f"Inspect the run at {run['url']}" if run.get("url") else "See `iarnet events APP` for details."
 
 
-def _detached(show: Show, run: dict[str, Any]) -> None:
+def _print_detach_notice(output: ConsoleOutput, run: dict[str, Any]) -> None:
     app = str(run["workflow_id"]).split(".")[1]
-    show.note(f"\n{run['workflow_id']} goes on without you.", style="yellow")
-    show.note(f"  follow it:  iarnet events {app} -f" + (f"   or {run['url']}" if run.get("url") else ""))
-    show.note(f"  cancel it:  iarnet cancel {app}")
+    output.print_note(f"\nDetached. {run['workflow_id']} continues in the background.", style="yellow")
+    output.print_note(f"  follow it:  iarnet events {app} -f" + (f"   or {run['url']}" if run.get("url") else ""))
+    output.print_note(f"  cancel it:  iarnet cancel {app}")
 
 
-class Drawing:
-    """Silent with `--json`."""
+class ProgressRenderer:
+    """Base progress renderer. It prints nothing, which is what `--json` needs."""
 
     def draw(self, progress: dict[str, Any]) -> None:
+        """Display a progress update."""
         pass
 
 
 @dataclass
-class Lines(Drawing):
-    """One line for each thing that changed."""
+class LineRenderer(ProgressRenderer):
+    """Renderer that prints one line per state change."""
 
-    show: Show
+    output: ConsoleOutput
     title: str
     seen: dict[str, tuple[str, str]] = field(default_factory=dict)
 
     def draw(self, progress: dict[str, Any]) -> None:
-        """The end of the run comes after the end of its parts."""
-        ended = progress["status"] != "running"
-        if not ended:
-            self._tell(self.title, "running", progress.get("step", ""))
+        """Print what changed. The run's final status comes after those of its components."""
+        finished = progress["status"] != "running"
+        if not finished:
+            self._print_if_changed(self.title, "running", progress.get("step", ""))
         for row in progress["components"]:
-            self._tell(f"{progress['app']}/{row['component']}", row["phase"], row["detail"])
-        if ended:
-            self._tell(self.title, progress["status"], progress.get("step", ""))
+            self._print_if_changed(f"{progress['app']}/{row['component']}", row["phase"], row["detail"])
+        if finished:
+            self._print_if_changed(self.title, progress["status"], progress.get("step", ""))
 
-    def _tell(self, name: str, phase: str, detail: str) -> None:
+    def _print_if_changed(self, name: str, phase: str, detail: str) -> None:
         if self.seen.get(name) != (phase, detail):
             self.seen[name] = (phase, detail)
-            self.show.note(f"{name}: {phase}" + (f" - {detail}" if detail else ""))
+            self.output.print_note(f"{name}: {phase}" + (f" - {detail}" if detail else ""))
 
 
 @dataclass
-class Rows(Drawing):
-    """Drawn several times a second: its clock runs while nothing else happens."""
+class LiveTableRenderer(ProgressRenderer):
+    """Renderer for a live table. It is redrawn several times a second, so the elapsed time keeps counting."""
 
     title: str
-    began: float
+    started: float
     progress: dict[str, Any] = field(default_factory=lambda: {"status": "running", "components": ()})
 
     def draw(self, progress: dict[str, Any]) -> None:
+        """Store the update for the next redraw."""
         self.progress = progress
 
     def __rich__(self) -> RenderableType:
         rows = [
-            (r["component"], styled(r["phase"]), r["provider_id"], _doing(r)) for r in self.progress["components"]
+            (r["component"], style_status(r["phase"]), r["provider_id"], _format_detail(r))
+            for r in self.progress["components"]
         ]
-        took = f"  {time.monotonic() - self.began:.0f} s"
-        head = Text.assemble((self.title, "bold"), "  ", styled(self.progress["status"]), (took, "dim"), "  ")
-        head.append(printable(self.progress.get("step", "")), style="dim")
-        return Group(head, table(("component", "phase", "provider", ""), rows)) if rows else head
+        elapsed = f"  {time.monotonic() - self.started:.0f} s"
+        head = Text.assemble(
+            (self.title, "bold"), "  ", style_status(self.progress["status"]), (elapsed, "dim"), "  "
+        )
+        head.append(sanitize_text(self.progress.get("step", "")), style="dim")
+        return Group(head, build_table(("component", "phase", "provider", "details"), rows)) if rows else head
 
 
-def _doing(row: dict[str, Any]) -> Text:
-    """Of a build, the line that it has printed last, as far as there is room."""
-    return Text(printable(row.get("output") or row["detail"]), no_wrap=True, overflow="ellipsis")
+def _format_detail(row: dict[str, Any]) -> Text:
+    """Return a component's detail or last build line, truncated to the available width."""
+    return Text(sanitize_text(row.get("output") or row["detail"]), no_wrap=True, overflow="ellipsis")
 
 
 @contextmanager
-def _live(show: Show, title: str) -> Iterator[Rows]:
-    rows = Rows(title, time.monotonic())
-    with Live(rows, console=show.err, refresh_per_second=8):
+def _live_renderer(output: ConsoleOutput, title: str) -> Iterator[LiveTableRenderer]:
+    rows = LiveTableRenderer(title, time.monotonic())
+    with Live(rows, console=output.err, refresh_per_second=8):
         yield rows
 
 
-def _drawing(show: Show, title: str) -> AbstractContextManager[Drawing]:
-    if show.json:
-        return nullcontext(Drawing())
-    return _live(show, title) if show.live else nullcontext(Lines(show, title))
+def _select_renderer(output: ConsoleOutput, title: str) -> AbstractContextManager[ProgressRenderer]:
+    if output.json:
+        return nullcontext(ProgressRenderer())
+    return _live_renderer(output, title) if output.live else nullcontext(LineRenderer(output, title))

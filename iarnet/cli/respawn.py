@@ -1,6 +1,6 @@
-"""A node that is killed is back at once: a process that has loaded the program, and does nothing else, forks it anew.
+"""Restarts a killed node immediately, by forking it from a supervisor process that has already loaded the code.
 
-What makes that harmless is the node's own: all that it was at is in its store and in Temporal.
+This is safe because all of a node's state is in its store and in Temporal.
 """
 
 import ctypes
@@ -10,56 +10,56 @@ import sys
 import time
 
 _PR_SET_PDEATHSIG = 1
-# Who sends one of these wants an end; what else kills a node is an accident.
-_ASKED = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
-_STEADY_S = 5.0
-_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 0.1, 30.0
+# These signals request a shutdown; death by any other signal is a crash.
+_SHUTDOWN_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+_STABLE_UPTIME_S = 5.0
+_MIN_BACKOFF_S, _MAX_BACKOFF_S = 0.1, 30.0
 
 
-def respawned() -> None:
-    """Return in a new process, and again in another one whenever a signal has killed that. This one ends with the
-    last one's exit status; whoever kills this one kills both.
+def fork_supervised() -> None:
+    """Return in a child process, and again in a new child whenever a signal kills the previous one.
 
-    Where there is no Linux, a process can't be sure to end with another one: there it returns right here.
+    The supervisor exits with the last child's status, and killing it kills the child. That guarantee needs Linux; on
+    other systems, this function returns without forking.
     """
     if sys.platform != "linux":
         return
-    # They wait until they are asked for: a handler would miss what comes just before its process begins to wait.
-    former = signal.pthread_sigmask(signal.SIG_BLOCK, {*_ASKED, signal.SIGCHLD})
+    # Block the signals and wait for them: a handler would miss one that arrives just before the wait.
+    original_mask = signal.pthread_sigmask(signal.SIG_BLOCK, {*_SHUTDOWN_SIGNALS, signal.SIGCHLD})
     parent, pause = os.getpid(), 0.0
     while True:
-        began = time.monotonic()
+        started = time.monotonic()
         sys.stdout.flush()
         child = os.fork()
         if child == 0:
-            _end_with(parent)
-            signal.pthread_sigmask(signal.SIG_SETMASK, former)
+            _die_with_parent(parent)
+            signal.pthread_sigmask(signal.SIG_SETMASK, original_mask)
             return
-        status = _end_of(child)
+        status = _wait_for_child(child)
         if status >= 0:
             raise SystemExit(status)
-        if -status in _ASKED:
+        if -status in _SHUTDOWN_SIGNALS:
             raise SystemExit(128 - status)
-        print(f"The node was killed by {signal.Signals(-status).name}; it starts again.", file=sys.stderr, flush=True)
-        if asked := signal.sigtimedwait(_ASKED, pause):
-            raise SystemExit(128 + asked.si_signo)
-        steady = time.monotonic() - began > _STEADY_S
-        pause = 0.0 if steady else min(pause * 2 or _FIRST_PAUSE_S, _LONGEST_PAUSE_S)
+        print(f"The node was killed by {signal.Signals(-status).name}; restarting.", file=sys.stderr, flush=True)
+        if received := signal.sigtimedwait(_SHUTDOWN_SIGNALS, pause):
+            raise SystemExit(128 + received.si_signo)
+        stable = time.monotonic() - started > _STABLE_UPTIME_S
+        pause = 0.0 if stable else min(pause * 2 or _MIN_BACKOFF_S, _MAX_BACKOFF_S)
 
 
-def _end_of(child: int) -> int:
-    """Its exit status, below 0 for the signal that killed it. What this process is told meanwhile, it is told."""
+def _wait_for_child(child: int) -> int:
+    """Forward signals to the child until it exits. Return its exit status, or minus the signal that killed it."""
     while True:
-        number = signal.sigwait({*_ASKED, signal.SIGCHLD})
+        number = signal.sigwait({*_SHUTDOWN_SIGNALS, signal.SIGCHLD})
         if number != signal.SIGCHLD:
             os.kill(child, number)
             continue
-        ended, status = os.waitpid(child, os.WNOHANG)  # it may only have been stopped
-        if ended:
+        exited, status = os.waitpid(child, os.WNOHANG)  # SIGCHLD also reports a stopped child
+        if exited:
             return os.waitstatus_to_exitcode(status)
 
 
-def _end_with(parent: int) -> None:
+def _die_with_parent(parent: int) -> None:
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-    if os.getppid() != parent:  # it has ended meanwhile
+    if os.getppid() != parent:  # the parent died before prctl took effect
         os.kill(os.getpid(), signal.SIGKILL)

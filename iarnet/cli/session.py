@@ -1,4 +1,4 @@
-"""What every command needs: the options that all have, the settings, the node."""
+"""State shared by all commands: global options, settings and the API client."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,19 +8,21 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from iarnet.cli.output import Show
-from iarnet.config.settings import Loaded, Settings, load_settings
+from iarnet.cli.output import ConsoleOutput
+from iarnet.config.settings import LoadedSettings, Settings, load_settings
 from iarnet.errors import InvalidConfig, NodeUnreachable, Unauthorized
 
 if TYPE_CHECKING:
-    from iarnet.cli.client import Node
+    from iarnet.cli.client import ApiClient
 
-NO_NODE_HINT = "start one with `iarnet up`, or name one with --server and --token"
+_NO_NODE_HINT = "Start one with `iarnet up`, or select one with --server and --token."
 
 
 @dataclass(frozen=True)
-class Session:
-    show: Show
+class CliSession:
+    """Global options and environment of one CLI invocation."""
+
+    output: ConsoleOutput
     environ: Mapping[str, str]
     cwd: Path
     config: Path | None = None
@@ -28,15 +30,15 @@ class Session:
     server: str | None = None
     token: str | None = None
 
-    def load(self, flags: Mapping[str, Any] | None = None) -> Loaded:
-        """All settings, strictly. Raises `InvalidConfig`."""
+    def load(self, flags: Mapping[str, Any] | None = None) -> LoadedSettings:
+        """Load and validate all settings. Raises `InvalidConfig`."""
         config = self.config or (Path(text) if (text := self.environ.get("IARNET_CONFIG")) else None)
-        own = {"data_dir": str(self.data_dir) if self.data_dir else None}
-        return load_settings(config, self.environ, own | dict(flags or {}), cwd=self.cwd)
+        overrides = {"data_dir": str(self.data_dir) if self.data_dir else None}
+        return load_settings(config, self.environ, overrides | dict(flags or {}), cwd=self.cwd)
 
     @cached_property
     def settings(self) -> Settings:
-        """For a client. A `config.yaml` that happens to lie here and isn't ours does not matter to it."""
+        """Settings for client commands. An unrelated `config.yaml` in the working directory is ignored."""
         try:
             return self.load().settings
         except InvalidConfig:
@@ -46,30 +48,32 @@ class Session:
             return load_settings(None, self.environ, flags, cwd=self.cwd / "nowhere").settings
 
     @cached_property
-    def node(self) -> "Node":
-        """Raises `NodeUnreachable` when nothing says where it is, `Unauthorized` without a token for it."""
-        # Imported here: its library is a tenth of what a node imports that is started again, and needs no client.
-        from iarnet.cli.client import Node
+    def client(self) -> "ApiClient":
+        """API client. Raises `NodeUnreachable` if no address is known, or `Unauthorized` without a token."""
+        # Imported lazily: httpx would add a tenth to the import time of a node, which needs no client.
+        from iarnet.cli.client import ApiClient
 
-        given = self.server or self.environ.get("IARNET_SERVER")
-        known = self._read(self.settings.address_file)
-        address = (given or known).rstrip("/")
+        explicit = self.server or self.environ.get("IARNET_SERVER")
+        local_address = self._read(self.settings.address_file)
+        address = (explicit or local_address).rstrip("/")
         if not address:
-            raise NodeUnreachable("no node runs here", where=str(self.settings.address_file), hint=NO_NODE_HINT)
+            raise NodeUnreachable(
+                "No local node is running.", where=str(self.settings.address_file), hint=_NO_NODE_HINT
+            )
         ca_file = self.settings.tls.cert_file if self.settings.tls.enabled else None
-        return Node(address, self._token(address, known.rstrip("/")), ca_file)
+        return ApiClient(address, self._token(address, local_address.rstrip("/")), ca_file)
 
-    def _token(self, address: str, known: str) -> str:
-        if given := self.token or self.environ.get("IARNET_TOKEN"):
-            return given
-        if address != known:
-            # The local token is for the local node: it is not shown to an address that somebody typed.
-            hint = "give --token or IARNET_TOKEN"
-            raise Unauthorized("there is no token for this node", where=address, hint=hint)
+    def _token(self, address: str, local_address: str) -> str:
+        if explicit := self.token or self.environ.get("IARNET_TOKEN"):
+            return explicit
+        if address != local_address:
+            # Never send the local node's token to a user-supplied address.
+            hint = "Pass --token or set IARNET_TOKEN."
+            raise Unauthorized("No token is configured for this node.", where=address, hint=hint)
         file = self.settings.token_file
         if file.exists() and file.stat().st_mode & 0o077:
-            hint = f"`chmod 600 {file}` if it is yours"
-            raise Unauthorized("the token file can be read by others", where=str(file), hint=hint)
+            hint = f"If the file is yours, run `chmod 600 {file}`."
+            raise Unauthorized("The token file is readable by other users.", where=str(file), hint=hint)
         return self._read(file)
 
     def _read(self, file: Path) -> str:
@@ -78,11 +82,12 @@ class Session:
         except FileNotFoundError:
             return ""
         except OSError as error:
-            hint = "run as the user that started the node, or give --server and --token"
-            raise Unauthorized(f"can't be read: {error.strerror}", where=str(file), hint=hint) from error
+            hint = "Run as the user that started the node, or pass --server and --token."
+            raise Unauthorized(f"Can't read the file: {error.strerror}", where=str(file), hint=hint) from error
 
 
-def session_of(ctx: typer.Context) -> Session:
+def get_session(ctx: typer.Context) -> CliSession:
+    """Return the session that the root command created."""
     found = ctx.find_root().obj
-    assert isinstance(found, Session)
+    assert isinstance(found, CliSession)
     return found

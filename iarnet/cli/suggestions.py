@@ -1,6 +1,6 @@
-"""What people type who know other tools: docker, heroku, fly, kubectl."""
+"""Suggests IARNet equivalents of commands from other tools, such as docker, heroku, fly and kubectl."""
 
-_WORDS = (
+_SYNONYMS = (
     ("apps", "list ls"),
     ("status", "ps get describe info inspect show open url"),
     ("status APP --revisions", "releases revisions history"),
@@ -11,9 +11,14 @@ _WORDS = (
     ("stop APP", "down kill pause"),
     ("delete APP", "remove rm destroy uninstall"),
     ("rollback APP", "undo revert"),
+    ("retry APP --set KEY=VALUE", "fork"),
 )
 
 
-def meant(word: str) -> str:
-    """`ps` -> "`iarnet status`"; empty for a word that nobody uses elsewhere."""
-    return " or ".join(f"`iarnet {usage}`" for usage, words in _WORDS if word in words.split())
+def suggest_command(word: str) -> str:
+    """Return a sentence that suggests the equivalent of `word` (`ps` -> `iarnet status`), or "" if there is none."""
+    usages = " or ".join(f"`iarnet {usage}`" for usage, words in _SYNONYMS if word in words.split())
+    node_hint = (
+        " To stop the node itself, press Ctrl-C, send it SIGTERM or run `make down`." if word == "down" else ""
+    )
+    return f"Use {usages} instead.{node_hint}" if usages else ""

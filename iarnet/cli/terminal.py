@@ -1,4 +1,4 @@
-"""This terminal as that of a command elsewhere."""
+"""Connects the local terminal to a remote exec session."""
 
 import json
 import os
@@ -13,22 +13,25 @@ from contextlib import contextmanager, nullcontext, suppress
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection
 
-from iarnet.cli.client import problem
+from iarnet.cli.client import error_from_problem
 from iarnet.errors import NodeUnreachable
-from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, message
+from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_frame
 
-_READ = 1 << 16
+_READ_SIZE = 1 << 16
 
 
-def attend(connection: ClientConnection, *, reads: bool, terminal: bool) -> int:
-    """Until the command ends; its exit code. Raises the error that ended it, or `NodeUnreachable`."""
-    with _raw(connection) if terminal else nullcontext():
+def attach_terminal(connection: ClientConnection, *, reads: bool, terminal: bool) -> int:
+    """Relay input and output until the command exits, and return its exit code.
+
+    Raises the error that ended the session, or `NodeUnreachable`.
+    """
+    with _raw_mode(connection) if terminal else nullcontext():
         if reads:
-            threading.Thread(target=_type, args=(connection,), daemon=True).start()
-        return _printed(connection)
+            threading.Thread(target=_relay_input, args=(connection,), daemon=True).start()
+        return _relay_output(connection)
 
 
-def _printed(connection: ClientConnection) -> int:
+def _relay_output(connection: ClientConnection) -> int:
     files = {STDOUT: sys.stdout.buffer, STDERR: sys.stderr.buffer}
     with suppress(ConnectionClosed):
         while data := connection.recv(decode=False):
@@ -37,47 +40,50 @@ def _printed(connection: ClientConnection) -> int:
                 return _exit_code(rest)
             files[channel].write(rest)
             files[channel].flush()
-    raise NodeUnreachable("the node has gone while the command ran", hint="it may go on; look before you repeat it")
+    raise NodeUnreachable(
+        "Lost the connection to the node while the command was running.",
+        hint="The command may still be running. Check before you repeat it.",
+    )
 
 
 def _exit_code(status: bytes) -> int:
-    told = json.loads(status)
-    if "exit_code" not in told:
-        raise problem(told)
-    return int(told["exit_code"])
+    body = json.loads(status)
+    if "exit_code" not in body:
+        raise error_from_problem(body)
+    return int(body["exit_code"])
 
 
-def _type(connection: ClientConnection) -> None:
+def _relay_input(connection: ClientConnection) -> None:
     with suppress(ConnectionClosed):
-        while data := os.read(sys.stdin.fileno(), _READ):
-            connection.send(message(STDIN, data))
+        while data := os.read(sys.stdin.fileno(), _READ_SIZE):
+            connection.send(encode_frame(STDIN, data))
         connection.send(bytes((CLOSE, STDIN)))
 
 
 @contextmanager
-def _raw(connection: ClientConnection) -> Iterator[None]:
-    """Each key goes there as it is, Ctrl-C too; and the size of the window."""
+def _raw_mode(connection: ClientConnection) -> Iterator[None]:
+    """Put the terminal in raw mode, so that every key including Ctrl-C is forwarded, and forward size changes."""
 
     def resized(*_: object) -> None:
-        # The signal may come while this very thread reads.
-        threading.Thread(target=_resize, args=(connection,), daemon=True).start()
+        # Send from another thread: the signal may interrupt this one while it reads from the connection.
+        threading.Thread(target=_send_size, args=(connection,), daemon=True).start()
 
-    before = termios.tcgetattr(sys.stdin)
-    former = signal.signal(signal.SIGWINCH, resized)
+    original_attributes = termios.tcgetattr(sys.stdin)
+    previous_handler = signal.signal(signal.SIGWINCH, resized)
     try:
-        tty.setraw(sys.stdin, termios.TCSADRAIN)  # what is typed already counts
-        _resize(connection)
-        # On a busy machine a program was seen without it.
-        again = threading.Timer(1.0, resized)
-        again.daemon = True
-        again.start()
+        tty.setraw(sys.stdin, termios.TCSADRAIN)  # keep input that was already typed
+        _send_size(connection)
+        # Send the size again: on a busy machine, a program can miss the first resize.
+        resend = threading.Timer(1.0, resized)
+        resend.daemon = True
+        resend.start()
         yield
     finally:
-        signal.signal(signal.SIGWINCH, former)
-        termios.tcsetattr(sys.stdin, termios.TCSADRAIN, before)
+        signal.signal(signal.SIGWINCH, previous_handler)
+        termios.tcsetattr(sys.stdin, termios.TCSADRAIN, original_attributes)
 
 
-def _resize(connection: ClientConnection) -> None:
+def _send_size(connection: ClientConnection) -> None:
     size = os.get_terminal_size(sys.stdin.fileno())
     with suppress(ConnectionClosed):
-        connection.send(message(RESIZE, json.dumps({"Width": size.columns, "Height": size.lines}).encode()))
+        connection.send(encode_frame(RESIZE, json.dumps({"Width": size.columns, "Height": size.lines}).encode()))

@@ -1,30 +1,32 @@
-"""Applications whose repository is a folder of this machine."""
+"""Warning about uncommitted changes in an application's local repository."""
 
 import asyncio
 import shutil
 from contextlib import suppress
 from pathlib import Path
 
-from iarnet.cli.session import Session
+from iarnet.cli.session import CliSession
 from iarnet.errors import SourceError
-from iarnet.sources.uncommitted import uncommitted
+from iarnet.sources.work_tree_status import count_uncommitted_changes
 
-_WITHIN_S = 5.0
+_GIT_TIMEOUT_S = 5.0
 
 
-def mention_uncommitted(session: Session, app: str) -> None:
-    """Who forgot to commit a repair would wonder why nothing has changed. Raises `NotFound` without such an app."""
-    if session.show.json or not session.node.is_local:
+def warn_about_uncommitted_changes(session: CliSession, app: str) -> None:
+    """Warn that uncommitted changes won't be deployed. Raises `NotFound` for an unknown application."""
+    if session.output.json or not session.client.is_local:
         return
-    source = session.node.get("apps", app)["git"]
-    folder = Path(source["url"].removeprefix("file://"))
+    source = session.client.get("apps", app)["git"]
+    directory = Path(source["url"].removeprefix("file://"))
     git = shutil.which(session.settings.git.binary)
-    if not git or not folder.is_absolute() or not (folder / ".git").exists():
+    if not git or not directory.is_absolute() or not (directory / ".git").exists():
         return
     count, head = 0, ""
     with suppress(TimeoutError, SourceError):
-        count, head = asyncio.run(asyncio.wait_for(uncommitted(folder, source["subdir"], git=git), _WITHIN_S))
+        count, head = asyncio.run(
+            asyncio.wait_for(count_uncommitted_changes(directory, source["subdir"], git=git), _GIT_TIMEOUT_S)
+        )
     if count:
-        files = "1 file is" if count == 1 else f"{count} files are"
-        what = source["ref"] or head[:12]
-        session.show.note(f"{files} changed and not committed: what runs is {what}", style="yellow")
+        files = "1 file has" if count == 1 else f"{count} files have"
+        deployed = source["ref"] or head[:12]
+        session.output.print_note(f"{files} uncommitted changes; only {deployed} is deployed.", style="yellow")

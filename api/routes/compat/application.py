@@ -1,20 +1,20 @@
-"""The documented `/application` routes, exactly as written (§3.4.2, §3.4.3)."""
+"""The `/application` routes of the unversioned compatibility API."""
 
 import asyncio
 
 from fastapi import APIRouter, Query, Response
 from pydantic import Field
 
-from api.deps import Given, Start, Watch
-from api.errors import refusals
-from api.routes.app_analysis import found_analysis
-from api.routes.apps import create, delete
-from api.routes.logs import last_lines
-from api.runs.starter import Accepted
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.routes.app_analysis import load_latest_analysis
+from api.routes.apps import create_and_import_app, start_app_deletion
+from api.routes.logs import read_log_tail
+from api.runs.starter import RunAccepted
 from api.schemas import compat
-from api.schemas.requests import git_source, slug
-from api.views.apps import view, views
-from api.views.traffic_stats import measured_view
+from api.schemas.requests import build_git_source, derive_name
+from api.views.apps import load_app_view, load_app_views
+from api.views.traffic_stats import load_app_view_with_traffic
 from iarnet.errors import (
     AlreadyExists,
     ChangeInProgress,
@@ -26,107 +26,122 @@ from iarnet.errors import (
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportRequest, ImportResult
 
-router = APIRouter(prefix="/application/apps", tags=["documented"])
+router = APIRouter(prefix="/application/apps", tags=["compat"])
 
-PATIENCE_S = 300.0
+_ANALYSIS_TIMEOUT_S = 300.0
 
 
-class DeployComponents(Value):
-    """Empty means all. What they depend on is deployed with them."""
+class DeployComponentsBody(Value):
+    """Components to deploy, together with their dependencies. Empty means all."""
 
     components: tuple[ComponentName, ...] = Field(default=(), max_length=1000, examples=[["frontend", "backend"]])
 
 
-@router.get("", operation_id="documentedApps", summary="All applications", responses=refusals())
-async def list_apps(given: Given) -> compat.ApplicationsShape:
-    return compat.ApplicationsShape(applications=[compat.application(v) for v in await views(given.store)])
+@router.get("", operation_id="compatApps", summary="List applications", responses=error_responses())
+async def list_apps(context: ContextDep) -> compat.CompatAppList:
+    """Return a summary of every application."""
+    return compat.CompatAppList(applications=[compat.to_compat_app(v) for v in await load_app_views(context.store)])
 
 
 @router.post(
     "",
-    operation_id="documentedCreateApp",
-    summary="Create an application and import its repository",
+    operation_id="compatCreateApp",
+    summary="Create an application",
     status_code=202,
-    responses=refusals(InvalidUrl, AlreadyExists, PrerequisiteMissing),
+    responses=error_responses(InvalidUrl, AlreadyExists, PrerequisiteMissing),
 )
 async def create_app(
-    body: compat.ApplicationCreation, given: Given, start: Start, response: Response
-) -> compat.ApplicationCreated:
-    git = git_source(body.git_url, body.branch)
-    app, run = await create(given.store, start, slug(body.name, body.git_url), git, body.name)
+    body: compat.CompatAppBody, context: ContextDep, starter: StarterDep, response: Response
+) -> compat.CompatAppCreated:
+    """Create an application and start importing its repository."""
+    git = build_git_source(body.git_url, body.branch)
+    app, run = await create_and_import_app(
+        context.store, starter, derive_name(body.name, body.git_url), git, body.name
+    )
     response.headers["Location"] = f"/application/apps/{app.name}"
-    shape = compat.application(await view(given, app.name))
-    return compat.ApplicationCreated(**shape.model_dump(), **run.model_dump())
+    summary = compat.to_compat_app(await load_app_view(context, app.name))
+    return compat.CompatAppCreated(**summary.model_dump(), **run.model_dump())
 
 
-@router.get("/{app}", operation_id="documentedApp", summary="One application", responses=refusals(NotFound))
-async def get_app(app: AppName, given: Given) -> compat.ApplicationDetails:
-    return compat.details(await measured_view(given, app))
+@router.get("/{app}", operation_id="compatApp", summary="Get an application", responses=error_responses(NotFound))
+async def get_app(app: AppName, context: ContextDep) -> compat.CompatAppDetails:
+    """Return an application's components, dependency graph and metrics."""
+    return compat.to_compat_app_details(await load_app_view_with_traffic(context, app))
 
 
 @router.delete(
     "/{app}",
-    operation_id="documentedDeleteApp",
-    summary="Delete an application with its data",
+    operation_id="compatDeleteApp",
+    summary="Delete an application",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
-async def delete_app(app: AppName, given: Given, start: Start) -> Accepted:
-    return await delete(given.store, start, app, keep_data=False)
+async def delete_app(app: AppName, context: ContextDep, starter: StarterDep) -> RunAccepted:
+    """Start deleting an application and its volumes."""
+    return await start_app_deletion(context.store, starter, app, keep_data=False)
 
 
 @router.get(
-    "/{app}/components", operation_id="documentedComponents", summary="Its components", responses=refusals(NotFound)
+    "/{app}/components",
+    operation_id="compatComponents",
+    summary="List components",
+    responses=error_responses(NotFound),
 )
-async def components(app: AppName, given: Given) -> compat.ComponentsShape:
-    found = await view(given, app)
-    return compat.ComponentsShape(components=[compat.component(c) for c in found.components])
+async def list_components(app: AppName, context: ContextDep) -> compat.CompatComponentList:
+    """Return an application's components."""
+    found = await load_app_view(context, app)
+    return compat.CompatComponentList(components=[compat.to_compat_component(c) for c in found.components])
 
 
 @router.post(
     "/{app}/analyze",
-    operation_id="documentedAnalyze",
-    summary="Analyse the code and wait for the result",
-    responses=refusals(NotFound, NothingToRun, PrerequisiteMissing),
+    operation_id="compatAnalyze",
+    summary="Analyze an application",
+    responses=error_responses(NotFound, NothingToRun, PrerequisiteMissing),
 )
-async def analyze(app: AppName, given: Given, start: Start, watch: Watch) -> compat.AnalysisShape:
+async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep) -> compat.CompatAnalysis:
+    """Analyze an application and wait up to five minutes for the result."""
     try:
-        async with asyncio.timeout(PATIENCE_S):
-            return await _analysed(app, given, start, watch)
+        async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
+            return await _run_analysis(app, context, starter, runs)
     except TimeoutError:
-        hint = f"look again later: iarnet analyze {app}"
-        raise PrerequisiteMissing(f"the analysis of {app!r} is not done yet", where=app, hint=hint) from None
+        hint = f"Check again later with `iarnet analyze {app}`."
+        raise PrerequisiteMissing(f"The analysis of {app!r} is still running.", where=app, hint=hint) from None
 
 
 @router.post(
     "/{app}/deploy-components",
-    operation_id="documentedDeployComponents",
-    summary="Deploy components, and what they depend on",
+    operation_id="compatDeployComponents",
+    summary="Deploy components",
     status_code=202,
-    responses=refusals(NotFound, ChangeInProgress, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
 )
-async def deploy_components(app: AppName, given: Given, start: Start, body: DeployComponents) -> Accepted:
-    await given.store.apps.get(app)
-    return await start.change("DeployApp", ChangeRequest(app=app, cause="deploy", components=body.components))
+async def deploy_components(
+    app: AppName, context: ContextDep, starter: StarterDep, body: DeployComponentsBody
+) -> RunAccepted:
+    """Start deploying components and their dependencies."""
+    await context.store.apps.get(app)
+    return await starter.change("DeployApp", ChangeRequest(app=app, cause="deploy", components=body.components))
 
 
-@router.get("/{app}/logs", operation_id="documentedLogs", summary="Its last lines", responses=refusals(NotFound))
-async def logs(
-    app: AppName, given: Given, component: ComponentName | None = None, tail: int = Query(200, ge=0, le=10_000)
-) -> compat.LogsShape:
-    log = await last_lines(given, app, component, tail)
-    return compat.LogsShape(logs=[compat.log_line(line) for line in log.lines])
+@router.get("/{app}/logs", operation_id="compatLogs", summary="Get logs", responses=error_responses(NotFound))
+async def get_logs(
+    app: AppName, context: ContextDep, component: ComponentName | None = None, tail: int = Query(200, ge=0, le=10_000)
+) -> compat.CompatLogList:
+    """Return the last `tail` log lines of each instance."""
+    log = await read_log_tail(context, app, component, tail)
+    return compat.CompatLogList(logs=[compat.to_compat_log_line(line) for line in log.lines])
 
 
-async def _analysed(app: str, given: Given, start: Start, watch: Watch) -> compat.AnalysisShape:
-    """Imports first when that has not been done, or joins the import that runs."""
-    state = await given.store.apps.get(app)
-    source = await given.store.facts.source(app)
+async def _run_analysis(app: str, context: ContextDep, starter: StarterDep, runs: RunsDep) -> compat.CompatAnalysis:
+    """Run the analysis. If the application has no source yet, start or join its import first."""
+    state = await context.store.apps.get(app)
+    source = await context.store.revisions.get_source(app)
     if source is None:
-        run = await start.import_app(ImportRequest(app=app), state.git.ref)
-        commit = (await watch.result(run.workflow_id, run.run_id, ImportResult)).commit
+        run = await starter.import_app(ImportRequest(app=app), state.git.ref)
+        commit = (await runs.result(run.workflow_id, run.run_id, ImportResult)).commit
     else:
         commit = source.commit
-    run = await start.analyze_app(AnalyzeRequest(app=app, commit=commit))
-    await watch.result(run.workflow_id, run.run_id, AnalyzeResult)
-    return compat.analysis(await found_analysis(given.store, app))
+    run = await starter.analyze_app(AnalyzeRequest(app=app, commit=commit))
+    await runs.result(run.workflow_id, run.run_id, AnalyzeResult)
+    return compat.to_compat_analysis(await load_latest_analysis(context.store, app))

@@ -1,11 +1,11 @@
-"""The documented `/resource` routes, exactly as written (§3.4.1)."""
+"""The `/resource` routes of the unversioned compatibility API."""
 
 from fastapi import APIRouter, Response
 
-from api.deps import Given
-from api.errors import refusals
+from api.deps import ContextDep
+from api.errors import error_responses
 from api.schemas import compat
-from api.schemas.requests import slug
+from api.schemas.requests import derive_name
 from iarnet.errors import (
     AlreadyExists,
     IarnetError,
@@ -15,75 +15,87 @@ from iarnet.errors import (
 )
 from iarnet.models.provider import ProviderRegistration, ProviderState, ProviderType
 
-router = APIRouter(prefix="/resource", tags=["documented"])
+router = APIRouter(prefix="/resource", tags=["compat"])
 
-TYPES: dict[str, ProviderType] = {"docker": "docker", "k8s": "kubernetes", "kubernetes": "kubernetes", "vm": "vm"}
-SCHEMES = {"docker": "tcp", "kubernetes": "https", "vm": "ssh"}
-SEALED = {"kubeconfig", "client_key", "ssh_key", "token", "password"}
+_PROVIDER_TYPES: dict[str, ProviderType] = {
+    "docker": "docker",
+    "k8s": "kubernetes",
+    "kubernetes": "kubernetes",
+    "vm": "vm",
+}
+_URL_SCHEMES = {"docker": "tcp", "kubernetes": "https", "vm": "ssh"}
+_SECRET_CONFIG_KEYS = {"kubeconfig", "client_key", "ssh_key", "token", "password"}
 
 
 @router.get(
     "/capacity",
-    operation_id="documentedCapacity",
-    summary="What the node has: cores, GiB, devices",
-    responses=refusals(),
+    operation_id="compatCapacity",
+    summary="Get total capacity",
+    responses=error_responses(),
 )
-async def capacity(given: Given) -> compat.CapacityShape:
-    return compat.capacity(await given.store.providers.states())
+async def get_capacity(context: ContextDep) -> compat.CompatCapacity:
+    """Return the total capacity of all active providers, in cores, GiB and devices."""
+    return compat.to_compat_capacity(await context.store.providers.list_states())
 
 
-@router.get("/providers", operation_id="documentedProviders", summary="All providers", responses=refusals())
-async def providers(given: Given) -> compat.ProvidersShape:
-    return compat.ProvidersShape(providers=[compat.provider(s) for s in await given.store.providers.states()])
+@router.get("/providers", operation_id="compatProviders", summary="List providers", responses=error_responses())
+async def list_providers(context: ContextDep) -> compat.CompatProviderList:
+    """Return all providers with their status and capacity."""
+    return compat.CompatProviderList(
+        providers=[compat.to_compat_provider(s) for s in await context.store.providers.list_states()]
+    )
 
 
 @router.post(
     "/providers",
-    operation_id="documentedAddProvider",
+    operation_id="compatAddProvider",
     summary="Register a provider",
     status_code=201,
-    responses=refusals(AlreadyExists, ProviderRefused, ProviderUnavailable),
+    responses=error_responses(AlreadyExists, ProviderRefused, ProviderUnavailable),
 )
-async def add_provider(body: compat.ProviderCreation, given: Given, response: Response) -> compat.ProviderShape:
-    registration, sealed = _registration(body)
-    if registration.id in {r.id for r in await given.store.providers.registrations()}:
-        hint = "give it another name, or remove the other first"
-        raise AlreadyExists(f"there is a provider {registration.id!r} already", where=registration.id, hint=hint)
-    for name, value in sealed.items():
-        await given.secrets.put(name, value)
+async def add_provider(
+    body: compat.CompatProviderBody, context: ContextDep, response: Response
+) -> compat.CompatProvider:
+    """Register a provider. Credentials in `config` are stored as secrets."""
+    registration, credentials = _build_registration(body)
+    if registration.id in {r.id for r in await context.store.providers.list_registrations()}:
+        hint = "Choose another name, or remove the existing provider first."
+        raise AlreadyExists(f"Provider {registration.id!r} already exists.", where=registration.id, hint=hint)
+    for name, value in credentials.items():
+        await context.secrets.put(name, value)
     try:
-        await given.add_provider(registration)
+        await context.add_provider(registration)
     except IarnetError:
-        for name in sealed:
-            await given.secrets.delete(name)
+        for name in credentials:
+            await context.secrets.delete(name)
         raise
     response.headers["Location"] = f"/api/v1/providers/{registration.id}"
-    return compat.provider(await _seen(given, registration))
+    return compat.to_compat_provider(await _load_provider_state(context, registration))
 
 
-def _registration(body: compat.ProviderCreation) -> tuple[ProviderRegistration, dict[str, str]]:
-    """The registration, and the values to seal under the names that it refers to."""
-    kind = TYPES.get(body.type.lower())
+def _build_registration(body: compat.CompatProviderBody) -> tuple[ProviderRegistration, dict[str, str]]:
+    """Return the registration and the secret values that it references, by secret name."""
+    kind = _PROVIDER_TYPES.get(body.type.lower())
     if kind is None:
         raise InvalidInput(
-            f"there is no provider type {body.type!r}", where="type", hint=f"one of {', '.join(TYPES)}"
+            f"Unknown provider type {body.type!r}.", where="type", hint=f"Use one of: {', '.join(_PROVIDER_TYPES)}."
         )
-    provider_id = slug(body.name, "")
-    names = {key: f"credentials/provider-{provider_id}/{key}" for key in body.config if key in SEALED}
+    provider_id = derive_name(body.name, "")
+    names = {key: f"credentials/provider-{provider_id}/{key}" for key in body.config if key in _SECRET_CONFIG_KEYS}
     registration = ProviderRegistration(
         id=provider_id,
         name=body.name,
         type=kind,
-        url=f"{SCHEMES[kind]}://{body.host}:{body.port}",
-        config={key: value for key, value in body.config.items() if key not in SEALED},
+        url=f"{_URL_SCHEMES[kind]}://{body.host}:{body.port}",
+        config={key: value for key, value in body.config.items() if key not in _SECRET_CONFIG_KEYS},
         secrets=names,
     )
     return registration, {name: body.config[key] for key, name in names.items()}
 
 
-async def _seen(given: Given, registration: ProviderRegistration) -> ProviderState:
-    found = next((s for s in await given.store.providers.states() if s.info.id == registration.id), None)
+async def _load_provider_state(context: ContextDep, registration: ProviderRegistration) -> ProviderState:
+    found = next((s for s in await context.store.providers.list_states() if s.info.id == registration.id), None)
     if found is None:
-        hint = "look again in a moment: iarnet providers ls"
-        raise ProviderUnavailable(f"{registration.id!r} is registered, and has not answered yet", hint=hint)
+        hint = "Check again shortly with `iarnet providers ls`."
+        raise ProviderUnavailable(f"Provider {registration.id!r} is registered but has not responded yet.", hint=hint)
     return found

@@ -1,4 +1,4 @@
-"""Applications: import, list, plan, look at."""
+"""Commands that import, list, plan and inspect applications."""
 
 from typing import Annotated, Any
 
@@ -6,167 +6,207 @@ import typer
 from rich.text import Text
 
 from iarnet.cli.arguments import (
-    App,
-    Component,
-    Components,
-    Credential,
-    Fetch,
-    Name,
-    Ref,
-    Secret,
-    Set,
-    Subdir,
-    is_app,
-    repository,
+    AppArgument,
+    ComponentArgument,
+    ComponentsOption,
+    CredentialOption,
+    FetchOption,
+    NameOption,
+    RefOption,
+    SecretOption,
+    SetOption,
+    SubdirOption,
+    to_repository_url,
 )
-from iarnet.cli.output import of_component, printable, styled
-from iarnet.cli.overrides import inputs
-from iarnet.cli.progress import follow
-from iarnet.cli.session import Session, session_of
-from iarnet.cli.uncommitted_warning import mention_uncommitted
+from iarnet.cli.output import prefix_component, sanitize_text, style_status
+from iarnet.cli.overrides import parse_overrides
+from iarnet.cli.progress import follow_run
+from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.errors import InvalidInput
 
-TRAFFIC = ("requests", "failed", "time", "95 % within")
+TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
+_STATUS_LOG_LINES = 8
+# `commit` would read as a Git commit, and `serve` does not say what is served.
+_OPERATION_LABELS = {"serve": "configure routes", "commit": "switch traffic"}
 
-OneOrAll = Annotated[str | None, typer.Argument(metavar="[APP]", help="name of the application", show_default=False)]
-Revisions = Annotated[bool, typer.Option("--revisions", help="its revisions instead, to which `rollback` goes")]
-Deployments = Annotated[bool, typer.Option("--deployments", help="its deployments instead")]
+_OptionalAppArgument = Annotated[
+    str | None, typer.Argument(metavar="APP", help="Application name.", show_default=False)
+]
+_RevisionsOption = Annotated[
+    bool, typer.Option("--revisions", help="List the application's revisions (rollback targets).")
+]
+_DeploymentsOption = Annotated[bool, typer.Option("--deployments", help="List the application's deployments.")]
 
 
-def import_(
+def import_app(
     ctx: typer.Context,
-    url: Annotated[str, typer.Argument(metavar="URL", help="address of the Git repository", show_default=False)],
-    name: Name = None,
-    ref: Ref = "",
-    credential: Credential = None,
-    subdir: Subdir = "",
+    url: Annotated[str, typer.Argument(metavar="URL", help="Git repository URL or local path.", show_default=False)],
+    name: NameOption = None,
+    ref: RefOption = "",
+    credential: CredentialOption = None,
+    subdir: SubdirOption = "",
 ) -> None:
-    """Bring an application in from a Git repository, without deploying it."""
-    session = session_of(ctx)
+    """Import a Git repository without deploying it."""
+    session = get_session(ctx)
     run = start_import(session, url, name=name, ref=ref, credential=credential, subdir=subdir)
-    ended = follow(session, run)
-    mention_uncommitted(session, run["app"])
-    commit = (ended.result or {}).get("commit", "")
-    text = f"{run['app']} is imported at {commit[:12]}; deploy it with `iarnet deploy {run['app']}`"
-    session.show.result(ended.document(), text)
+    outcome = follow_run(session, run)
+    warn_about_uncommitted_changes(session, run["app"])
+    commit = (outcome.result or {}).get("commit", "")
+    text = f"Imported {run['app']} at {commit[:12]}. Deploy it with `iarnet deploy {run['app']}`."
+    session.output.print_result(outcome.document(), text)
 
 
 def start_import(
-    session: Session, url: str, *, name: str | None, ref: str, credential: str | None, subdir: str
+    session: CliSession, url: str, *, name: str | None, ref: str, credential: str | None, subdir: str
 ) -> dict[str, Any]:
-    """The answer of the node: the app's name, and the import that runs."""
+    """Create an application and return the node's response, with the `app` name and the import run."""
     body = {
-        "url": repository(url, session.cwd),
+        "url": to_repository_url(url, session.cwd),
         "name": name,
         "ref": ref,
         "credential": credential,
         "subdir": subdir,
     }
-    started: dict[str, Any] = session.node.post("apps", body=body)
+    started: dict[str, Any] = session.client.post("apps", body=body)
     return started
 
 
-def ls(ctx: typer.Context) -> None:
-    """All applications."""
-    session = session_of(ctx)
-    found = session.node.get("apps")
-    if session.show.json:
-        return session.show.document(found)
+def list_apps(ctx: typer.Context) -> None:
+    """List applications."""
+    session = get_session(ctx)
+    found = session.client.get("apps")
+    if session.output.json:
+        return session.output.print_json(found)
     rows = [
-        (a["name"], styled(a["status"]), f"r{a['revision']}", _last_change(a), _addresses(a), a["git"]["url"])
+        (
+            a["name"],
+            style_status(a["status"]),
+            f"r{a['revision']}",
+            _format_last_deployment(a),
+            _format_addresses(a),
+            a["git"]["url"],
+        )
         for a in found["apps"]
     ]
     if not rows:
-        return session.show.text("no applications yet: `iarnet deploy URL`")
-    return session.show.table(("app", "status", "revision", "last change", "address", "repository"), rows)
+        return session.output.print_text("No applications. Deploy one with `iarnet deploy URL`.")
+    return session.output.print_table(("app", "status", "revision", "last deployment", "address", "repository"), rows)
 
 
-def status(
-    ctx: typer.Context, app: OneOrAll = None, revisions: Revisions = False, deployments: Deployments = False
+def show_status(
+    ctx: typer.Context,
+    app: _OptionalAppArgument = None,
+    revisions: _RevisionsOption = False,
+    deployments: _DeploymentsOption = False,
 ) -> None:
-    """What an application is doing, component by component; without APP, all applications."""
-    session = session_of(ctx)
+    """Show the status of an application's components.
+
+    Without APP, list all applications.
+    """
+    session = get_session(ctx)
     if app is None and (revisions or deployments):
-        raise InvalidInput("of which application?", where="APP", hint="`iarnet apps` lists them")
+        raise InvalidInput(
+            "--revisions and --deployments require an application.",
+            where="APP",
+            hint="List applications with `iarnet apps`.",
+        )
     if app is None:
-        return ls(ctx)
+        return list_apps(ctx)
     if revisions:
-        return _revisions(session, app)
+        return _print_revisions(session, app)
     if deployments:
-        return _deployments(session, app)
-    found = session.node.get("apps", app)
-    domains = session.node.get("communication", "domains", app=app)["domains"]
-    if session.show.json:
-        return session.show.document(found | {"domains": domains})
-    change = _last_change(found)
-    session.show.out.print(
-        Text.assemble((found["name"], "bold"), "  ", styled(found["status"]), f"  r{found['revision']}  ")
-        + Text.assemble(*(("last change: ", change, "  ") if change else ()))
-        + Text(printable(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
+        return _print_deployments(session, app)
+    found = session.client.get("apps", app)
+    domains = session.client.get("communication", "domains", app=app)["domains"]
+    if session.output.json:
+        return session.output.print_json(found | {"domains": domains})
+    change = _format_last_deployment(found)
+    session.output.out.print(
+        Text.assemble((found["name"], "bold"), "  ", style_status(found["status"]), f"  r{found['revision']}  ")
+        + Text.assemble(*(("last deployment: ", change, "  ") if change else ()))
+        + Text(sanitize_text(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
-    busy = any(is_asked(c) for c in found["components"])
+    show_traffic = any(has_recent_traffic(c) for c in found["components"])
     rows = [
         (
             c["name"],
             c["kind"],
-            styled(c["phase"] if c["state"] == "changing" else c["state"]),
-            _running(c),
+            style_status(c["phase"] if c["state"] == "changing" else c["state"]),
+            _format_replicas(c),
             c["provider_id"],
             ", ".join(c["addresses"]),
-            *(traffic_of(c) if busy else ()),
+            *(format_traffic(c) if show_traffic else ()),
             c["detail"],
         )
         for c in found["components"]
     ]
     if rows:
-        columns = ("component", "kind", "state", "replicas", "provider", "address", *(TRAFFIC if busy else ()), "")
-        session.show.table(columns, rows)
+        columns = (
+            "component",
+            "kind",
+            "state",
+            "replicas",
+            "provider",
+            "address",
+            *(TRAFFIC_COLUMNS if show_traffic else ()),
+            "details",
+        )
+        session.output.print_table(columns, rows)
     for domain in domains:
         target = domain["redirect_to"] or domain["component"]
-        why = domain["problem"] or domain["warning"]
-        session.show.out.print(
+        problem = domain["problem"] or domain["warning"]
+        session.output.out.print(
             Text.assemble(
-                f"{domain['url']} -> {target}  ", styled(domain["state"]), f"  {printable(why)}" if why else ""
+                f"{domain['url']} -> {target}  ",
+                style_status(domain["state"]),
+                f"  {sanitize_text(problem)}" if problem else "",
             )
         )
     for warning in found["warnings"]:
-        session.show.text(f"{warning['severity']}: {warning['message']}{_place(warning)}", style="yellow")
+        session.output.print_text(
+            f"{warning['severity']}: {warning['message']}{_format_location(warning)}", style="yellow"
+        )
     failure = (found["deployment"] or {}).get("failure")
     if failure:
-        what = of_component(failure["component"], failure["message"])
-        session.show.text(f"last change failed: {what}  [{failure['code']}]", style="red")
-        for line in failure["log"]:
-            session.show.text(f"  | {line}", style="dim")
-        session.show.text(f"  hint: {failure['hint'] or f'`iarnet retry {app}` when it is fixed'}")
-    for left in ((found["deployment"] or {}).get("progress") or {}).get("rollback_leftovers", ()):
-        session.show.text(f"not undone: {left}", style="yellow")
+        summary = prefix_component(failure["component"], failure["message"])
+        session.output.print_text(f"last deployment failed: {summary}  [{failure['code']}]", style="red")
+        if (omitted := len(failure["log"]) - _STATUS_LOG_LINES) > 0:
+            session.output.print_text(
+                f"  | ({omitted} earlier lines omitted; see `{_log_command(app, failure)}`)", style="dim"
+            )
+        for line in failure["log"][-_STATUS_LOG_LINES:]:
+            session.output.print_text(f"  | {line}", style="dim")
+        session.output.print_text(f"  hint: {failure['hint'] or f'Fix the cause, then run `iarnet retry {app}`.'}")
+    for leftover in ((found["deployment"] or {}).get("progress") or {}).get("rollback_leftovers", ()):
+        session.output.print_text(f"not rolled back: {leftover}", style="yellow")
     return None
 
 
-def plan(
+def show_plan(
     ctx: typer.Context,
-    app: App,
-    settings: Set = None,
-    secrets: Secret = None,
-    components: Components = None,
-    fetch: Fetch = True,
+    app: AppArgument,
+    settings: SetOption = None,
+    secrets: SecretOption = None,
+    components: ComponentsOption = None,
+    fetch: FetchOption = True,
 ) -> None:
-    """What a deployment would change, before it does."""
-    session = session_of(ctx)
+    """Preview the operations of a deployment."""
+    session = get_session(ctx)
     body = {
-        **inputs(session, app, settings, secrets),
+        **parse_overrides(session, app, settings, secrets),
         "components": components or [],
         "fetch": fetch,
     }
     if fetch:
-        mention_uncommitted(session, app)
-    found = session.node.post("apps", app, "plan", body=body)
-    if session.show.json:
-        return session.show.document(found)
-    session.show.text(f"{app}: r{found['previous_revision']} -> r{found['revision']} ({found['cause']})")
+        warn_about_uncommitted_changes(session, app)
+    found = session.client.post("apps", app, "plan", body=body)
+    if session.output.json:
+        return session.output.print_json(found)
+    session.output.print_text(f"{app}: r{found['previous_revision']} -> r{found['revision']} ({found['cause']})")
     rows = [
         (
-            o["kind"],
+            _OPERATION_LABELS.get(o["kind"], o["kind"]),
             o["component"],
             o["provider_id"],
             o["instance"] or (o["build"] or o).get("image", ""),
@@ -176,115 +216,119 @@ def plan(
     ]
     rows += [("keep", k["component"], k["provider_id"], k["instance"], k["reason"]) for k in found["kept"]]
     if rows:
-        session.show.table(("operation", "component", "provider", "what", "because"), rows)
+        session.output.print_table(("operation", "component", "provider", "target", "reason"), rows)
     if not found["operations"]:
-        session.show.text("nothing to do: everything is as it should be")
+        session.output.print_text("No changes. The application is up to date.")
     for note in found["notes"]:
-        session.show.text(f"note: {note}", style="yellow")
-    for lasting in found["irreversible_effects"]:
-        session.show.text(f"a roll-back would leave {lasting['description']}", style="yellow")
+        session.output.print_text(f"note: {note}", style="yellow")
+    for effect in found["irreversible_effects"]:
+        session.output.print_text(f"irreversible: a rollback would leave {effect['description']}", style="yellow")
     return None
 
 
-def why(ctx: typer.Context, app: App, component: Component) -> None:
-    """Why a component is where it is, and why every other place lost."""
-    session = session_of(ctx)
-    found = session.node.get("apps", app, "components", component, "why")
-    if session.show.json:
-        return session.show.document(found)
+def explain_placement(ctx: typer.Context, app: AppArgument, component: ComponentArgument) -> None:
+    """Explain why a component was placed on its provider."""
+    session = get_session(ctx)
+    found = session.client.get("apps", app, "components", component, "why")
+    if session.output.json:
+        return session.output.print_json(found)
     chosen = found["assignment"]
-    session.show.text(f"{component} is on {chosen['provider_id']}: {chosen['reason']}  ({found['deployment_id']})")
+    session.output.print_text(
+        f"{component} is on {chosen['provider_id']}: {chosen['reason']}  ({found['deployment_id']})"
+    )
     scores = [
         (s["provider_id"], f"{s['total']:.3f}", ", ".join(f"{k} {v:.3f}" for k, v in s["parts"].items()))
         for s in sorted(chosen["scores"], key=lambda s: -s["total"])
     ]
     if scores:
-        session.show.table(("provider", "score", "made of"), scores)
-    refused = [(r["provider_id"], r["filter"], r["reason"]) for r in chosen["rejections"]]
-    if refused:
-        session.show.table(("refused", "by", "because"), refused)
+        session.output.print_table(("provider", "score", "score breakdown"), scores)
+    rejections = [(r["provider_id"], r["filter"], r["reason"]) for r in chosen["rejections"]]
+    if rejections:
+        session.output.print_table(("rejected provider", "filter", "reason"), rejections)
     return None
 
 
-def checked_app(text: str) -> str:
-    """Raises `InvalidInput` for what can't be an application's name."""
-    if is_app(text):
-        return text
-    raise InvalidInput(
-        f"`{text}` can't be the name of an application", where="APP", hint="`iarnet apps ls` lists them"
-    )
-
-
-def _revisions(session: Session, app: str) -> None:
-    found = session.node.get("apps", app, "revisions")
-    if session.show.json:
-        return session.show.document(found)
+def _print_revisions(session: CliSession, app: str) -> None:
+    found = session.client.get("apps", app, "revisions")
+    if session.output.json:
+        return session.output.print_json(found)
     rows = [
         (
             f"r{r['number']}",
-            styled("running" if r["runs"] else "has run" if r["has_run"] else "never ran"),
+            style_status("running" if r["runs"] else "has run" if r["has_run"] else "never ran"),
             r["commit"][:12],
             r["created_at"],
             ", ".join(c["name"] for c in r["components"]),
         )
         for r in found["revisions"]
     ]
-    return session.show.table(("revision", "state", "commit", "made", "components"), rows)
+    return session.output.print_table(("revision", "state", "commit", "created", "components"), rows)
 
 
-def _deployments(session: Session, app: str) -> None:
-    found = session.node.get("apps", app, "deployments")
-    if session.show.json:
-        return session.show.document(found)
+def _print_deployments(session: CliSession, app: str) -> None:
+    found = session.client.get("apps", app, "deployments")
+    if session.output.json:
+        return session.output.print_json(found)
     rows = [
         (
             d["id"],
             d["cause"],
-            styled(d["status"]),
+            style_status(d["status"]),
             f"r{d['revision']}",
             d["started_at"],
             (d["failure"] or {}).get("message", ""),
         )
         for d in found["deployments"]
     ]
-    return session.show.table(("deployment", "cause", "status", "revision", "started", ""), rows)
+    return session.output.print_table(("deployment", "cause", "status", "revision", "started", "error"), rows)
 
 
-def _running(component: dict[str, Any]) -> str:
+def _log_command(app: str, failure: dict[str, Any]) -> str:
+    if failure["code"] == "BuildFailed":
+        return f"iarnet logs {app} {failure['component']} --build"
+    return f"iarnet logs {app}"
+
+
+def _format_replicas(component: dict[str, Any]) -> str:
     running = sum(i["state"] == "running" for i in component["instances"])
     return f"{running}/{component['replicas']}"
 
 
-def is_asked(measured: dict[str, Any]) -> bool:
-    """A component or a route, in the last minute."""
-    return bool(measured["traffic"] and measured["traffic"]["requests_per_s"])
+def has_recent_traffic(item: dict[str, Any]) -> bool:
+    """Return whether a component or route received requests in the last minute."""
+    return bool(item["traffic"] and item["traffic"]["requests_per_s"])
 
 
-def traffic_of(measured: dict[str, Any]) -> tuple[str, ...]:
-    """`12.5/s`, `0.1%`, `8 ms`, `20 ms`: in the last minute."""
-    if not is_asked(measured):
-        return ("",) * len(TRAFFIC)
-    seen = measured["traffic"]
-    return (f"{seen['requests_per_s']:.3g}/s", f"{seen['error_share']:.1%}", _ms(seen["mean_s"]), _ms(seen["p95_s"]))
+def format_traffic(item: dict[str, Any]) -> tuple[str, ...]:
+    """Format the last minute's traffic as table cells, such as `12.5/s`, `0.1%`, `8 ms`, `20 ms`."""
+    if not has_recent_traffic(item):
+        return ("",) * len(TRAFFIC_COLUMNS)
+    traffic = item["traffic"]
+    return (
+        f"{traffic['requests_per_s']:.3g}/s",
+        f"{traffic['error_share']:.1%}",
+        _format_ms(traffic["mean_s"]),
+        _format_ms(traffic["p95_s"]),
+    )
 
 
-def _ms(seconds: float | None) -> str:
+def _format_ms(seconds: float | None) -> str:
     return "" if seconds is None else f"{seconds * 1000:.0f} ms" if seconds >= 0.01 else f"{seconds * 1000:.1f} ms"
 
 
-def _last_change(app: dict[str, Any]) -> Text:
-    """`deploy failed`; nothing while one runs, as then the status tells of it."""
+def _format_last_deployment(app: dict[str, Any]) -> Text:
+    """Format the last deployment, such as `deploy failed`. Empty while it runs: the status shows that."""
     last = app["deployment"]
     if last is None or last["status"] == "running":
         return Text()
-    return Text.assemble(f"{last['cause']} ", styled(last["status"]))
+    return Text.assemble(f"{last['cause']} ", style_status(last["status"]))
 
 
-def _addresses(app: dict[str, Any]) -> str:
+def _format_addresses(app: dict[str, Any]) -> str:
     return ", ".join(app["addresses"].values())
 
 
-def _place(warning: dict[str, Any]) -> str:
+def _format_location(warning: dict[str, Any]) -> str:
     if not warning.get("file"):
         return ""
     return f" ({warning['file']}" + (f":{warning['line']})" if warning.get("line") else ")")

@@ -1,12 +1,15 @@
-"""Who signs the node's own certificates."""
+"""The `print_ca_certificate` command."""
 
 import typer
 
-from iarnet.cli.session import session_of
+from iarnet.cli.session import get_session
 
 
-def authority(ctx: typer.Context) -> None:
-    """Print the certificate that a browser or a system has to trust for domains with our own certificates."""
-    session = session_of(ctx)
-    found = session.node.get("authority")
-    session.show.result(found, found["certificate"].strip())
+def print_ca_certificate(ctx: typer.Context) -> None:
+    """Print the internal CA certificate.
+
+    Add it to a browser or system trust store to trust domains that use internal certificates.
+    """
+    session = get_session(ctx)
+    found = session.client.get("authority")
+    session.output.print_result(found, found["certificate"].strip())

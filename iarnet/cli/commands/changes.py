@@ -1,4 +1,4 @@
-"""Changes of an application: each starts a run and, unless told otherwise, follows it to its end."""
+"""Commands that change an application. Each starts a run and follows it unless `--detach` is specified."""
 
 from contextlib import suppress
 from typing import Annotated, Any
@@ -6,196 +6,225 @@ from typing import Annotated, Any
 import typer
 
 from iarnet.cli.arguments import (
-    App,
-    Components,
-    Credential,
-    Detach,
-    Fetch,
-    Name,
-    OnFailure,
-    Ref,
-    Secret,
-    Set,
-    Subdir,
-    Yes,
-    confirm,
-    counts,
-    is_app,
+    AppArgument,
+    ComponentsOption,
+    CredentialOption,
+    DetachOption,
+    FetchOption,
+    NameOption,
+    OnFailureOption,
+    RefOption,
+    SecretOption,
+    SetOption,
+    SubdirOption,
+    YesOption,
+    confirm_action,
+    is_app_name,
+    parse_replica_counts,
+    parse_revision,
+    validate_app_name,
 )
-from iarnet.cli.commands.apps import checked_app, start_import
-from iarnet.cli.overrides import inputs
-from iarnet.cli.progress import follow
-from iarnet.cli.session import Session, session_of
-from iarnet.cli.uncommitted_warning import mention_uncommitted
+from iarnet.cli.commands.apps import start_import
+from iarnet.cli.overrides import parse_overrides
+from iarnet.cli.progress import follow_run
+from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.errors import IarnetError, InvalidInput
 
 
-def deploy(
+def deploy_app(
     ctx: typer.Context,
     app: Annotated[
-        str, typer.Argument(metavar="APP|URL", help="an application, or a repository", show_default=False)
+        str,
+        typer.Argument(metavar="APP|URL", help="Application name, repository URL or local path.", show_default=False),
     ],
-    settings: Set = None,
-    secrets: Secret = None,
-    components: Components = None,
-    on_failure: OnFailure = "auto",
-    fetch: Fetch = True,
-    detach: Detach = False,
-    name: Name = None,
-    ref: Ref = "",
-    credential: Credential = None,
-    subdir: Subdir = "",
+    settings: SetOption = None,
+    secrets: SecretOption = None,
+    components: ComponentsOption = None,
+    on_failure: OnFailureOption = "auto",
+    fetch: FetchOption = True,
+    detach: DetachOption = False,
+    name: NameOption = None,
+    ref: RefOption = "",
+    credential: CredentialOption = None,
+    subdir: SubdirOption = "",
 ) -> None:
-    """Make an application run: the newest commit, in the place that suits each component best.
+    """Deploy the latest commit of an application.
 
-    With the address of a repository it is imported first.
+    A repository URL or local path is imported first.
     """
-    session = session_of(ctx)
+    session = get_session(ctx)
     body = {
-        **inputs(session, app, settings, secrets),
+        **parse_overrides(session, app, settings, secrets),
         "components": components or [],
         "on_failure": on_failure,
         "fetch": fetch,
     }
-    if not is_app(app):
+    if not is_app_name(app):
         run = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
-        follow(session, run)
+        follow_run(session, run)
         app, body["fetch"] = run["app"], False
     elif ref or credential:
-        follow(session, session.node.post("apps", app, "import", body={"ref": ref or None, "credential": credential}))
+        follow_run(
+            session, session.client.post("apps", app, "import", body={"ref": ref or None, "credential": credential})
+        )
         body["fetch"] = False
     elif name or subdir:
-        hint = "they belong to a repository: iarnet deploy URL --name NAME"
-        raise InvalidInput("--name and --subdir can't change an application", where=app, hint=hint)
+        hint = "Use them with a repository: `iarnet deploy URL --name NAME`."
+        raise InvalidInput("--name and --subdir can't be changed on an existing application.", where=app, hint=hint)
     if fetch:
-        mention_uncommitted(session, app)
-    change(session, app, "deploy", body, detach=detach)
+        warn_about_uncommitted_changes(session, app)
+    _run_change(session, app, "deploy", body, detach=detach)
 
 
-def stop(ctx: typer.Context, app: App, detach: Detach = False) -> None:
-    """Stop an application. Its data stays."""
-    change(session_of(ctx), app, "stop", detach=detach)
+def stop_app(ctx: typer.Context, app: AppArgument, detach: DetachOption = False) -> None:
+    """Stop an application and keep its data."""
+    _run_change(get_session(ctx), app, "stop", detach=detach)
 
 
-def start(ctx: typer.Context, app: App, detach: Detach = False) -> None:
-    """Start a stopped application as it was."""
-    change(session_of(ctx), app, "start", detach=detach)
+def start_app(ctx: typer.Context, app: AppArgument, detach: DetachOption = False) -> None:
+    """Start a stopped application at its last revision."""
+    _run_change(get_session(ctx), app, "start", detach=detach)
 
 
-def retry(
-    ctx: typer.Context, app: App, on_failure: OnFailure = "auto", fetch: Fetch = True, detach: Detach = False
-) -> None:
-    """Try a failed change again, with the newest commit: what is healthy stays, it resumes at what failed."""
-    session = session_of(ctx)
-    if fetch:
-        mention_uncommitted(session, checked_app(app))
-    change(session, app, "retry", {"on_failure": on_failure, "fetch": fetch}, detach=detach)
-
-
-def fork(
+def retry_app(
     ctx: typer.Context,
-    app: App,
-    settings: Set = None,
-    secrets: Secret = None,
-    on_failure: OnFailure = "auto",
-    detach: Detach = False,
-) -> None:
-    """Try a failed change again with one input changed."""
-    if not settings and not secrets:
-        raise InvalidInput("nothing is changed", where="--set", hint="give what to change; or use `iarnet retry`")
-    session = session_of(ctx)
-    body = {**inputs(session, app, settings, secrets), "on_failure": on_failure}
-    change(session, app, "fork", body, detach=detach)
-
-
-def rollback(
-    ctx: typer.Context,
-    app: App,
-    revision: Annotated[
-        int | None, typer.Option(help="as `iarnet status APP --revisions` lists them; else the last good one", min=1)
+    app: AppArgument,
+    settings: SetOption = None,
+    secrets: SecretOption = None,
+    on_failure: OnFailureOption = "auto",
+    fetch: Annotated[
+        bool | None,
+        typer.Option(
+            "--fetch/--no-fetch",
+            help="Fetch the latest commit first. This is the default unless --set or --secret is specified.",
+            show_default=False,
+        ),
     ] = None,
-    on_failure: OnFailure = "auto",
-    detach: Detach = False,
+    detach: DetachOption = False,
 ) -> None:
-    """Go back to an earlier revision."""
+    """Retry the last deployment, optionally with overrides.
+
+    Healthy instances are kept, and the deployment resumes at what failed.
+    """
+    session = get_session(ctx)
+    if fetch is None:
+        fetch = not (settings or secrets)
+    body = {
+        **parse_overrides(session, validate_app_name(app), settings, secrets),
+        "on_failure": on_failure,
+        "fetch": fetch,
+    }
+    if fetch:
+        warn_about_uncommitted_changes(session, app)
+    _run_change(session, app, "retry", body, detach=detach)
+
+
+def roll_back_app(
+    ctx: typer.Context,
+    app: AppArgument,
+    revision: Annotated[
+        int | None,
+        typer.Option(
+            parser=parse_revision,
+            metavar="REV",
+            help="Revision, such as r3 or 3. Defaults to the last successful one.",
+        ),
+    ] = None,
+    on_failure: OnFailureOption = "auto",
+    detach: DetachOption = False,
+) -> None:
+    """Roll back to an earlier revision."""
     body = {"revision": revision, "on_failure": on_failure}
-    change(session_of(ctx), app, "rollback", body, detach=detach)
+    _run_change(get_session(ctx), app, "rollback", body, detach=detach)
 
 
-def scale(
+def scale_app(
     ctx: typer.Context,
-    app: App,
-    replicas: Annotated[list[str], typer.Argument(metavar="COMPONENT=N...", show_default=False)],
-    detach: Detach = False,
+    app: AppArgument,
+    replicas: Annotated[
+        list[str], typer.Argument(metavar="COMPONENT=N...", help="Replica count, such as web=3.", show_default=False)
+    ],
+    detach: DetachOption = False,
 ) -> None:
-    """Set how many replicas components have."""
-    change(session_of(ctx), app, "scale", {"replicas": counts(replicas)}, detach=detach)
+    """Set the replica counts of components."""
+    _run_change(get_session(ctx), app, "scale", {"replicas": parse_replica_counts(replicas)}, detach=detach)
 
 
-def restart(
+def restart_app(
     ctx: typer.Context,
-    app: App,
-    component: Annotated[str | None, typer.Argument(metavar="[COMPONENT]", show_default=False)] = None,
+    app: AppArgument,
+    component: Annotated[
+        str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
+    ] = None,
 ) -> None:
-    """Restart an application, or one component of it, in place."""
-    session = session_of(ctx)
-    run = session.node.post("apps", checked_app(app), "restart", body={"component": component})
-    what = f"{app}/{component}" if component else app
-    session.show.result(run, f"{what} is being restarted; `iarnet status {app}` shows it")
+    """Restart an application or component in place."""
+    session = get_session(ctx)
+    run = session.client.post("apps", validate_app_name(app), "restart", body={"component": component})
+    target = f"{app}/{component}" if component else app
+    session.output.print_result(run, f"Restarting {target}. Check progress with `iarnet status {app}`.")
 
 
-def delete(
+def delete_app(
     ctx: typer.Context,
-    app: App,
-    yes: Yes = False,
-    delete_data: Annotated[bool, typer.Option("--delete-data", help="its volumes too; this can't be undone")] = False,
-    detach: Detach = False,
+    app: AppArgument,
+    yes: YesOption = False,
+    delete_data: Annotated[
+        bool, typer.Option("--delete-data", help="Delete its volumes too. This can't be undone.")
+    ] = False,
+    detach: DetachOption = False,
 ) -> None:
-    """Remove an application. Its volumes stay unless `--delete-data` is given."""
-    session = session_of(ctx)
-    confirm(session, f"Delete {app}{' and all its data' if delete_data else ''}?", yes=yes)
-    run = session.node.delete("apps", checked_app(app), keep_data=not delete_data)
-    _end(session, app, "delete", run, detach=detach)
+    """Delete an application.
+
+    Its volumes are kept unless --delete-data is specified.
+    """
+    session = get_session(ctx)
+    confirm_action(session, f"Delete {app}{' and all its data' if delete_data else ''}?", yes=yes)
+    run = session.client.delete("apps", validate_app_name(app), keep_data=not delete_data)
+    _report_outcome(session, app, "delete", run, detach=detach)
 
 
-def cancel(ctx: typer.Context, app: App) -> None:
-    """Cancel the change that runs; what it did is undone."""
-    session = session_of(ctx)
-    run = session.node.post("apps", checked_app(app), "cancel")
-    session.show.result(run, f"{run['workflow_id']} is being cancelled; `iarnet status {app}` shows what is left")
+def cancel_change(ctx: typer.Context, app: AppArgument) -> None:
+    """Cancel the running deployment and roll it back."""
+    session = get_session(ctx)
+    run = session.client.post("apps", validate_app_name(app), "cancel")
+    session.output.print_result(run, f"Cancelling {run['workflow_id']}. Check the result with `iarnet status {app}`.")
 
 
-def change(session: Session, app: str, verb: str, body: Any = None, *, detach: bool) -> None:
-    run = session.node.post("apps", checked_app(app), verb, body=body)
-    _end(session, app, verb, run, detach=detach)
+def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, detach: bool) -> None:
+    """Start a change by posting to the application's `verb` route, and report its outcome."""
+    run = session.client.post("apps", validate_app_name(app), verb, body=body)
+    _report_outcome(session, app, verb, run, detach=detach)
 
 
-def _end(session: Session, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
+def _report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
     if detach:
-        where = f" ({run['url']})" if run.get("url") else ""
-        return session.show.result(run, f"{run['workflow_id']} is started{where}; follow it: iarnet events {app} -f")
+        link = f" ({run['url']})" if run.get("url") else ""
+        return session.output.print_result(
+            run, f"Started {run['workflow_id']}{link}. Follow it with `iarnet events {app} -f`."
+        )
     try:
-        ended = follow(session, run)
+        outcome = follow_run(session, run)
     except IarnetError:
-        if verb not in ("stop", "delete") and not session.show.json:
-            _tell_kept(session, app)
+        if verb not in ("stop", "delete") and not session.output.json:
+            _print_stored_overrides(session, app)
         raise
-    if session.show.json:
-        return session.show.document(ended.document())
-    result = ended.result or {}
-    took = f" in {result['duration_s']:.1f} s" if result.get("duration_s") else ""
-    session.show.text(f"{app}: {verb} {ended.progress['status']}{took}", style="green")
+    if session.output.json:
+        return session.output.print_json(outcome.document())
+    result = outcome.result or {}
+    duration = f" in {result['duration_s']:.1f} s" if result.get("duration_s") else ""
+    session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}", style="green")
     for component, address in result.get("addresses", {}).items():
-        session.show.text(f"  {component}  {address}")
+        session.output.print_text(f"  {component}  {address}")
     for note in result.get("notes", ()):
-        session.show.text(f"note: {note}", style="yellow")
+        session.output.print_text(f"note: {note}", style="yellow")
     return None
 
 
-def _tell_kept(session: Session, app: str) -> None:
-    """A setting outlives the deployment that it made fail, so that a retry has it: the next one fails for it, too."""
+def _print_stored_overrides(session: CliSession, app: str) -> None:
+    """List the stored overrides: they outlive a failed deployment, and may make the next one fail too."""
     with suppress(IarnetError):
-        settings = session.node.get("apps", app, "settings")
+        settings = session.client.get("apps", app, "settings")
         if keys := [*settings["values"], *settings["secrets"]]:
-            back = f"`iarnet deploy {app} --set {'KEY' if keys[1:] else keys[0]}=` takes one back"
-            session.show.note(f"settings that are kept: {', '.join(keys)}; {back}", style="yellow")
+            hint = f"Remove one with `iarnet deploy {app} --set {'KEY' if keys[1:] else keys[0]}=`."
+            session.output.print_note(f"Overrides still in effect: {', '.join(keys)}. {hint}", style="yellow")

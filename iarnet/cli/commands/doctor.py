@@ -1,55 +1,64 @@
-"""Is everything there that a node needs?"""
+"""The `run_doctor` command."""
 
 import typer
 
-from iarnet.cli.doctor.result import Check, Machine
-from iarnet.cli.exit_codes import FAILED, OK
-from iarnet.cli.output import styled
-from iarnet.cli.session import Session, session_of
-from iarnet.config.settings import Loaded, load_settings
+from iarnet.cli.doctor.result import CheckContext, CheckResult
+from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
+from iarnet.cli.output import style_status
+from iarnet.cli.session import CliSession, get_session
+from iarnet.config.settings import LoadedSettings, load_settings
 from iarnet.errors import InvalidConfig
 
 
-def doctor(ctx: typer.Context) -> None:
-    """Look at everything that a node needs, and say how to fix what is missing. Exit code 1 when something is."""
-    # The checks know databases, engines and Temporal, which take a while to load.
-    from iarnet.cli.doctor.checks import answers, run_checks
+def run_doctor(ctx: typer.Context) -> None:
+    """Check this machine's prerequisites and suggest fixes.
 
-    session = session_of(ctx)
-    loaded, broken = _loaded(session)
+    Exits with 1 if a check fails.
+    """
+    # Imported lazily: the checks load the database, Docker and Temporal libraries.
+    from iarnet.cli.doctor.checks import is_api_reachable, run_checks
+
+    session = get_session(ctx)
+    loaded, config_error = _load_config(session)
     settings = loaded.settings
-    machine = Machine(settings, session.environ, running=answers(_base_url(loaded)))
-    found = [broken] if broken else [Check(name="configuration", state="ok", says=_source(loaded))]
+    machine = CheckContext(settings, session.environ, running=is_api_reachable(_base_url(loaded)))
+    found = (
+        [config_error]
+        if config_error
+        else [CheckResult(name="configuration", state="ok", message=_describe_config_source(loaded))]
+    )
     found += run_checks(machine)
     failed = [check for check in found if check.state == "fail"]
-    if session.show.json:
-        session.show.document({"ok": not failed, "checks": found})
+    if session.output.json:
+        session.output.print_json({"ok": not failed, "checks": found})
     else:
-        session.show.table(("", "check", ""), [(styled(c.state), c.name, _told(c)) for c in found])
-    raise typer.Exit(FAILED if failed else OK)
+        session.output.print_table(
+            ("result", "check", "details"), [(style_status(c.state), c.name, _format_details(c)) for c in found]
+        )
+    raise typer.Exit(EXIT_FAILED if failed else EXIT_OK)
 
 
-def _loaded(session: Session) -> tuple[Loaded, Check | None]:
-    """With a broken configuration, what can be looked at without it."""
+def _load_config(session: CliSession) -> tuple[LoadedSettings, CheckResult | None]:
+    """Load the settings. If they are invalid, return defaults and a failed check, so that other checks can run."""
     try:
         return session.load(), None
     except InvalidConfig as error:
-        says = f"{error.message} ({error.where})" if error.where not in error.message else error.message
-        home = {key: value for key, value in session.environ.items() if not key.startswith("IARNET_")}
-        bare = load_settings(None, home, {}, cwd=session.cwd / "nowhere")
-        return bare, Check(name="configuration", state="fail", says=says, fix=error.hint)
+        message = f"{error.message} ({error.where})" if error.where not in error.message else error.message
+        environ = {key: value for key, value in session.environ.items() if not key.startswith("IARNET_")}
+        defaults = load_settings(None, environ, {}, cwd=session.cwd / "nowhere")
+        return defaults, CheckResult(name="configuration", state="fail", message=message, fix=error.hint)
 
 
-def _source(loaded: Loaded) -> str:
+def _describe_config_source(loaded: LoadedSettings) -> str:
     files = {o.name for o in loaded.origins.values() if o.source == "file"}
-    return f"read from {', '.join(sorted(files))}" if files else "no file: defaults"
+    return f"loaded from {', '.join(sorted(files))}" if files else "no configuration file; using defaults"
 
 
-def _base_url(loaded: Loaded) -> str:
+def _base_url(loaded: LoadedSettings) -> str:
     address = loaded.settings.api_address
     local = address._replace(host="127.0.0.1") if address.host == "0.0.0.0" else address
     return f"{'https' if loaded.settings.tls.enabled else 'http'}://{local}"
 
 
-def _told(check: Check) -> str:
-    return f"{check.says}\n-> {check.fix}" if check.fix else check.says
+def _format_details(check: CheckResult) -> str:
+    return f"{check.message}\n-> {check.fix}" if check.fix else check.message

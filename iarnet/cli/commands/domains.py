@@ -1,4 +1,4 @@
-"""Names under which people reach applications."""
+"""The `domains` commands."""
 
 import time
 from pathlib import Path
@@ -6,121 +6,139 @@ from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import App, Component, Detach, Yes, confirm
-from iarnet.cli.commands.apps import checked_app
-from iarnet.cli.commands.traffic import OfApp
-from iarnet.cli.exit_codes import FAILED
-from iarnet.cli.output import styled
-from iarnet.cli.session import Session, session_of
+from iarnet.cli.arguments import (
+    AppArgument,
+    ComponentArgument,
+    DetachOption,
+    PortOption,
+    YesOption,
+    confirm_action,
+    validate_app_name,
+)
+from iarnet.cli.commands.traffic import AppFilterArgument
+from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.output import style_status
+from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 
-COLUMNS = ("url", "leads to", "certificate", "state", "valid until", "")
-WAITS_S, PAUSE_S = 60.0, 0.3
-UNTRUSTED = (
-    "browsers warn of it until they trust this node's authority: `iarnet authority > iarnet-ca.pem` exports it"
+_COLUMNS = ("url", "target", "certificate", "state", "expires", "details")
+_CERTIFICATE_TIMEOUT_S, _POLL_INTERVAL_S = 60.0, 0.3
+_UNTRUSTED_CA_NOTE = (
+    "Browsers will show a warning until they trust the internal CA. Export it with `iarnet authority > "
+    "iarnet-ca.pem`."
 )
 
-Host = Annotated[
-    str, typer.Argument(metavar="NAME", help="such as shop.localhost or *.example.org", show_default=False)
+_DomainArgument = Annotated[
+    str, typer.Argument(metavar="DOMAIN", help="Such as shop.localhost or *.example.org.", show_default=False)
 ]
 
 
-def ls(ctx: typer.Context, app: OfApp = None) -> None:
-    """The names, what they lead to, and whether their certificates are valid."""
-    session = session_of(ctx)
-    found = domains_of(session, app)
-    if session.show.json:
-        return session.show.document({"domains": found})
+def list_domains(ctx: typer.Context, app: AppFilterArgument = None) -> None:
+    """List domains and the state of their certificates."""
+    session = get_session(ctx)
+    found = _fetch_domains(session, app)
+    if session.output.json:
+        return session.output.print_json({"domains": found})
     if not found:
-        return session.show.text("no domains: `iarnet domains add shop.localhost shop web`")
-    return session.show.table(COLUMNS, [_row(d) for d in found])
+        return session.output.print_text("No domains. Add one with `iarnet domains add DOMAIN APP COMPONENT`.")
+    return session.output.print_table(_COLUMNS, [_row(d) for d in found])
 
 
-def add(
+def add_domain(
     ctx: typer.Context,
-    host: Host,
-    app: App,
-    component: Component,
-    port: Annotated[int, typer.Option(help="of the component; else its first with HTTP", min=0, max=65535)] = 0,
-    cert: Annotated[Path | None, typer.Option(metavar="FILE", help="certificate chain of your own, PEM")] = None,
-    key: Annotated[Path | None, typer.Option(metavar="FILE", help="its private key, PEM")] = None,
-    acme: Annotated[bool, typer.Option("--acme", help="get a certificate from the ACME server")] = False,
-    http_only: Annotated[bool, typer.Option("--http-only", help="no certificate: HTTP alone")] = False,
+    host: _DomainArgument,
+    app: AppArgument,
+    component: ComponentArgument,
+    port: PortOption = 0,
+    cert: Annotated[Path | None, typer.Option(metavar="FILE", help="Certificate chain to upload (PEM).")] = None,
+    key: Annotated[Path | None, typer.Option(metavar="FILE", help="Private key of --cert (PEM).")] = None,
+    acme: Annotated[bool, typer.Option("--acme", help="Obtain a certificate from the ACME server.")] = False,
+    http_only: Annotated[bool, typer.Option("--http-only", help="Serve HTTP only, without a certificate.")] = False,
     allow_http: Annotated[
-        bool, typer.Option("--allow-http", help="answer HTTP, too, instead of redirecting it")
+        bool, typer.Option("--allow-http", help="Serve HTTP too, instead of redirecting to HTTPS.")
     ] = False,
-    redirect_to: Annotated[str | None, typer.Option(metavar="NAME", help="redirect everything there")] = None,
-    replace: Annotated[bool, typer.Option("--replace", help="change the domain that has this name")] = False,
-    detach: Detach = False,
+    redirect_to: Annotated[
+        str | None, typer.Option(metavar="DOMAIN", help="Redirect all requests to this domain.")
+    ] = None,
+    replace: Annotated[bool, typer.Option("--replace", help="Update an existing domain.")] = False,
+    detach: DetachOption = False,
 ) -> None:
-    """Have people reach a component under a name. Its certificate is our own authority's, if nothing else is said."""
-    session = session_of(ctx)
+    """Serve a component under a domain.
+
+    By default, the internal CA issues the certificate.
+    """
+    session = get_session(ctx)
     body = {
-        "app": checked_app(app),
+        "app": validate_app_name(app),
         "component": component,
         "port": port,
-        "certificate": _kind(cert, key, acme=acme, http_only=http_only),
-        "chain": _read(session, cert, "--cert"),
-        "key": _read(session, key, "--key"),
+        "certificate": _certificate_kind(cert, key, acme=acme, http_only=http_only),
+        "chain": _read_pem(session, cert, "--cert"),
+        "key": _read_pem(session, key, "--key"),
         "allow_http": allow_http,
         "redirect_to": redirect_to,
     }
     if replace:
-        found = session.node.put("communication", "domains", host, body=body)
+        found = session.client.put("communication", "domains", host, body=body)
     else:
-        found = session.node.post("communication", "domains", body=body | {"host": host})
+        found = session.client.post("communication", "domains", body=body | {"host": host})
     if not detach:
-        found = _settled(session, found)
-    session.show.result(found, f"{found['url']} -> {_target(found)}: {found['state']}")
-    trust = UNTRUSTED if (found["certificate"], found["state"]) == ("internal", "ready") else ""
+        found = _wait_for_certificate(session, found)
+    session.output.print_result(found, f"{found['url']} -> {_format_target(found)}: {found['state']}")
+    trust = _UNTRUSTED_CA_NOTE if (found["certificate"], found["state"]) == ("internal", "ready") else ""
     for text, style in ((found["problem"], "red"), (found["warning"], "yellow"), (trust, "yellow")):
         if text:
-            session.show.note(text, style=style)
+            session.output.print_note(text, style=style)
     if found["problem"]:
-        raise typer.Exit(FAILED)
+        raise typer.Exit(EXIT_FAILED)
 
 
-def rm(ctx: typer.Context, host: Host, yes: Yes = False) -> None:
-    """Answer a name no longer. Its certificate and key go with it."""
-    session = session_of(ctx)
-    confirm(session, f"Remove {host}?", yes=yes)
-    session.node.delete("communication", "domains", host)
-    session.show.result({"host": host, "removed": True}, f"{host} is removed")
+def remove_domain(ctx: typer.Context, host: _DomainArgument, yes: YesOption = False) -> None:
+    """Remove a domain with its certificate and key."""
+    session = get_session(ctx)
+    confirm_action(session, f"Remove {host}?", yes=yes)
+    session.client.delete("communication", "domains", host)
+    session.output.print_result({"host": host, "removed": True}, f"Removed domain {host}.")
 
 
-def domains_of(session: Session, app: str | None) -> list[dict[str, Any]]:
-    asked = checked_app(app) if app is not None else None
-    found: list[dict[str, Any]] = session.node.get("communication", "domains", app=asked)["domains"]
+def _fetch_domains(session: CliSession, app: str | None) -> list[dict[str, Any]]:
+    """Fetch the domains of one application, or of all."""
+    selected = validate_app_name(app) if app is not None else None
+    found: list[dict[str, Any]] = session.client.get("communication", "domains", app=selected)["domains"]
     return found
 
 
-def _kind(cert: Path | None, key: Path | None, *, acme: bool, http_only: bool) -> str:
-    """Raises `InvalidInput`."""
-    asked = [name for name, given in (("uploaded", cert or key), ("acme", acme), ("none", http_only)) if given]
-    if len(asked) > 1:
-        hint = "give one of --cert and --key, --acme, --http-only"
-        raise InvalidInput("a domain has one kind of certificate", where="domains add", hint=hint)
-    return asked[0] if asked else "internal"
+def _certificate_kind(cert: Path | None, key: Path | None, *, acme: bool, http_only: bool) -> str:
+    """Return the certificate kind that the options select. Raises `InvalidInput` if they conflict."""
+    selected = [name for name, is_set in (("uploaded", cert or key), ("acme", acme), ("none", http_only)) if is_set]
+    if len(selected) > 1:
+        hint = "Use only one of --cert with --key, --acme and --http-only."
+        raise InvalidInput("Conflicting certificate options.", where="domains add", hint=hint)
+    return selected[0] if selected else "internal"
 
 
-def _read(session: Session, path: Path | None, option: str) -> str | None:
-    """Raises `InvalidInput`."""
+def _read_pem(session: CliSession, path: Path | None, option: str) -> str | None:
+    """Read the PEM file of an option. Raises `InvalidInput`."""
     if path is None:
         return None
     try:
         return (session.cwd / path.expanduser()).read_text()
     except (OSError, UnicodeDecodeError) as error:
-        raise InvalidInput(f"{path} can't be read: {error}", where=option, hint="name a file in PEM form") from error
+        raise InvalidInput(
+            f"Can't read {path}: {error}", where=option, hint="Specify a readable PEM file."
+        ) from error
 
 
-def _settled(session: Session, domain: dict[str, Any]) -> dict[str, Any]:
-    """When it is known whether it gets its certificate, or after a minute."""
-    deadline = time.monotonic() + WAITS_S
+def _wait_for_certificate(session: CliSession, domain: dict[str, Any]) -> dict[str, Any]:
+    """Poll until the domain's certificate is issued or has failed, for at most a minute."""
+    deadline = time.monotonic() + _CERTIFICATE_TIMEOUT_S
     while domain["state"] == "waiting" and time.monotonic() < deadline:
-        time.sleep(PAUSE_S)
-        found = [d for d in domains_of(session, domain["app"]) if d["host"] == domain["host"]]
+        time.sleep(_POLL_INTERVAL_S)
+        found = [d for d in _fetch_domains(session, domain["app"]) if d["host"] == domain["host"]]
         if not found:
-            raise NotFound(f"{domain['host']} was removed meanwhile", where=domain["host"])
+            raise NotFound(
+                f"Domain {domain['host']} was removed while waiting for its certificate.", where=domain["host"]
+            )
         domain = found[0]
     return domain
 
@@ -128,14 +146,14 @@ def _settled(session: Session, domain: dict[str, Any]) -> dict[str, Any]:
 def _row(domain: dict[str, Any]) -> tuple[Any, ...]:
     return (
         domain["url"],
-        _target(domain),
+        _format_target(domain),
         domain["certificate"],
-        styled(domain["state"]),
+        style_status(domain["state"]),
         (domain["not_after"] or "")[:16].replace("T", " "),
         domain["problem"] or domain["warning"],
     )
 
 
-def _target(domain: dict[str, Any]) -> str:
-    """`shop/web:80`, or the name to which it redirects."""
+def _format_target(domain: dict[str, Any]) -> str:
+    """Format a domain's backend (`shop/web:80`) or redirect target."""
     return domain["redirect_to"] or f"{domain['app']}/{domain['component']}:{domain['port']}"

@@ -1,4 +1,4 @@
-"""The node itself: start it, look at its configuration and its machine."""
+"""Commands that run a node or inspect its configuration, version and workflow runs."""
 
 import gc
 import json
@@ -10,135 +10,165 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import is_app, pairs
-from iarnet.cli.exit_codes import FAILED, OK
-from iarnet.cli.respawn import respawned
-from iarnet.cli.session import Session, session_of
-from iarnet.config.settings import Loaded, keys, value_of
-from iarnet.config.sources import masked
+from iarnet.cli.arguments import is_app_name, parse_key_values
+from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
+from iarnet.cli.respawn import fork_supervised
+from iarnet.cli.session import CliSession, get_session
+from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
+from iarnet.config.sources import mask_secrets
 from iarnet.runtime import gc_tuning
 
 if TYPE_CHECKING:
-    from workers.process.roles import Role
+    from workers.process.roles import ProcessRole
 
-Mode = Annotated[str | None, typer.Option(help="standalone or k8s; else it is found out")]
-Listen = Annotated[str | None, typer.Option(help="address of the API, such as :8083")]
-PeerListen = Annotated[str | None, typer.Option(help="address of gRPC, such as :50051; none: nowhere")]
-Peers = Annotated[str | None, typer.Option(help="peers to try first, separated by commas")]
-Options = Annotated[
+_ModeOption = Annotated[str | None, typer.Option(metavar="standalone|k8s", help="Run mode. Detected by default.")]
+_ListenOption = Annotated[str | None, typer.Option(metavar="ADDR", help="HTTP API listen address, such as :8083.")]
+_PeerListenOption = Annotated[
+    str | None, typer.Option(metavar="ADDR", help="gRPC listen address, such as :50051, or none.")
+]
+_PeersOption = Annotated[str | None, typer.Option(metavar="ADDRS", help="Comma-separated peer addresses.")]
+_ConfigOptions = Annotated[
     list[str] | None,
-    typer.Option("--option", "-o", metavar="KEY=VALUE", help="any key of docs/configuration.md; repeatable"),
+    typer.Option("--option", "-o", metavar="KEY=VALUE", help="Set any key from docs/configuration.md. Repeatable."),
 ]
 
 
-def up(
+def start_node(
     ctx: typer.Context,
-    mode: Mode = None,
-    listen_addr: Listen = None,
-    peer_listen_addr: PeerListen = None,
-    initial_peers: Peers = None,
-    option: Options = None,
+    mode: _ModeOption = None,
+    listen_addr: _ListenOption = None,
+    peer_listen_addr: _PeerListenOption = None,
+    initial_peers: _PeersOption = None,
+    option: _ConfigOptions = None,
 ) -> None:
-    """Start a node here, with all that it needs. Ctrl-C or SIGTERM ends it; what is deployed goes on."""
-    _run(session_of(ctx), "node", _flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
+    """Start a node in the foreground.
+
+    Ctrl-C or SIGTERM stops the node; deployed applications keep running.
+    """
+    _run_role(get_session(ctx), "node", _config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
 
 
-def api(ctx: typer.Context, listen_addr: Listen = None, option: Options = None) -> None:
-    """Start an API alone, beside workers that share its Temporal and its database. Any number, on any hosts."""
-    _run(session_of(ctx), "api", _flags(listen=listen_addr, options=option))
+def start_api_server(ctx: typer.Context, listen_addr: _ListenOption = None, option: _ConfigOptions = None) -> None:
+    """Start an API server without workers.
+
+    Any number of API servers and workers can share one Temporal namespace and database.
+    """
+    _run_role(get_session(ctx), "api", _config_flags(listen=listen_addr, options=option))
 
 
-def worker(ctx: typer.Context, mode: Mode = None, option: Options = None) -> None:
-    """Start a node without an API, beside others that share its Temporal and its database. Any number of them."""
-    _run(session_of(ctx), "worker", _flags(mode, options=option))
+def start_worker(ctx: typer.Context, mode: _ModeOption = None, option: _ConfigOptions = None) -> None:
+    """Start a worker without an API server.
+
+    Any number of API servers and workers can share one Temporal namespace and database.
+    """
+    _run_role(get_session(ctx), "worker", _config_flags(mode, options=option))
 
 
-def config(
+def show_config(
     ctx: typer.Context,
-    mode: Mode = None,
-    listen_addr: Listen = None,
-    peer_listen_addr: PeerListen = None,
-    initial_peers: Peers = None,
-    option: Options = None,
+    mode: _ModeOption = None,
+    listen_addr: _ListenOption = None,
+    peer_listen_addr: _PeerListenOption = None,
+    initial_peers: _PeersOption = None,
+    option: _ConfigOptions = None,
 ) -> None:
-    """Every setting that `iarnet up` would use with these flags, and where it comes from. Passwords are masked."""
-    session = session_of(ctx)
-    loaded = session.load(_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
-    rows = _rows(loaded)
-    if session.show.json:
-        return session.show.document(
+    """Show the effective configuration and its sources.
+
+    These are the values that `iarnet up` would use with the same options. Passwords are masked.
+    """
+    session = get_session(ctx)
+    loaded = session.load(_config_flags(mode, listen_addr, peer_listen_addr, initial_peers, option))
+    rows = _config_rows(loaded)
+    if session.output.json:
+        return session.output.print_json(
             {key: {"value": value, "origin": str(o), "source": o.source} for key, value, o in rows}
         )
-    shown = [(key, value if isinstance(value, str) else json.dumps(value), str(o)) for key, value, o in rows]
-    return session.show.table(("key", "value", "from"), shown)
+    cells = [(key, value if isinstance(value, str) else json.dumps(value), str(o)) for key, value, o in rows]
+    return session.output.print_table(("key", "value", "source"), cells)
 
 
-def version(ctx: typer.Context) -> None:
-    """The version of this program."""
-    session = session_of(ctx)
+def show_version(ctx: typer.Context) -> None:
+    """Show the IARNet version."""
+    session = get_session(ctx)
     number = installed_version("iarnet")
-    session.show.result({"version": number}, f"iarnet {number}")
+    session.output.print_result({"version": number}, f"iarnet {number}")
 
 
-def replay(
+def replay_run(
     ctx: typer.Context,
-    what: Annotated[
+    target: Annotated[
         str,
         typer.Argument(
-            metavar="APP|WORKFLOW_ID", help="shop: its last change; or import.shop.main", show_default=False
+            metavar="APP|WORKFLOW_ID",
+            help="Application (its last deployment) or workflow ID, such as import.shop.main.",
+            show_default=False,
         ),
     ],
-    run_id: Annotated[str | None, typer.Option("--run-id", help="an older run; else the newest")] = None,
+    run_id: Annotated[
+        str | None, typer.Option("--run-id", metavar="ID", help="Run to replay. Defaults to the latest.")
+    ] = None,
 ) -> None:
-    """Replay a recorded run against today's code. Exit code 1 when it would decide otherwise."""
-    session = session_of(ctx)
-    workflow_id = f"change.{what}" if is_app(what) else what
-    report = session.node.post("replay", body={"workflow_id": workflow_id, "run_id": run_id})
+    """Replay a workflow run against the current code.
+
+    Exits with 1 if the replay diverges from the recorded history.
+    """
+    session = get_session(ctx)
+    workflow_id = f"change.{target}" if is_app_name(target) else target
+    report = session.client.post("replay", body={"workflow_id": workflow_id, "run_id": run_id})
     name = f"{report['workflow_id']} ({report['run_id']})"
     same = report["same"]
-    says = f"{name}: today's code decides the same" if same else f"{name} differs:\n{report['difference']}"
-    session.show.result(report, says)
-    raise typer.Exit(OK if same else FAILED)
+    message = (
+        f"{name}: replay matches the recorded history"
+        if same
+        else f"{name}: replay diverged:\n{report['difference']}"
+    )
+    session.output.print_result(report, message)
+    raise typer.Exit(EXIT_OK if same else EXIT_FAILED)
 
 
-def _run(session: Session, role: "Role", flags: dict[str, Any]) -> None:
+def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, Any]) -> None:
     loaded = session.load(flags)
-    with _no_collection(), _without("grpc"):
+    with _pause_gc(), _hide_modules("grpc"):
         from workers.node import main as run_node
 
     if loaded.settings.respawn:
-        respawned()
+        fork_supervised()
     run_node(loaded, session.environ, role)
 
 
 @contextmanager
-def _without(*modules: str) -> Iterator[None]:
-    """As if they were not installed: Temporal's library imports them for ways that we don't go."""
-    absent: dict[str, Any] = {name: None for name in modules if name not in sys.modules}
-    sys.modules.update(absent)
+def _hide_modules(*modules: str) -> Iterator[None]:
+    """Hide modules from imports. The Temporal SDK imports them for optional features that we don't use."""
+    hidden: dict[str, Any] = {name: None for name in modules if name not in sys.modules}
+    sys.modules.update(hidden)
     yield
-    for name in absent:
+    for name in hidden:
         del sys.modules[name]
 
 
 @contextmanager
-def _no_collection() -> Iterator[None]:
-    """What an import makes stays for good: looking for garbage meanwhile finds none and was a tenth of the time."""
+def _pause_gc() -> Iterator[None]:
+    """Pause garbage collection: imports create no garbage, and collecting took a tenth of their time."""
     gc.disable()
     yield
-    gc_tuning.settle()
+    gc_tuning.freeze_and_enable_gc()
 
 
-def _flags(
+def _config_flags(
     mode: str | None = None,
     listen: str | None = None,
     peer_listen: str | None = None,
     peers: str | None = None,
     options: list[str] | None = None,
 ) -> dict[str, Any]:
-    named = {"mode": mode, "listen_addr": listen, "peer_listen_addr": peer_listen, "initial_peers": peers}
-    return {**pairs(options, "--option"), **{key: value for key, value in named.items() if value is not None}}
+    explicit = {"mode": mode, "listen_addr": listen, "peer_listen_addr": peer_listen, "initial_peers": peers}
+    return {
+        **parse_key_values(options, "--option"),
+        **{key: value for key, value in explicit.items() if value is not None},
+    }
 
 
-def _rows(loaded: Loaded) -> list[tuple[str, Any, Any]]:
-    return [(key, masked(value_of(loaded.settings, key)), loaded.origins[key]) for key in keys()]
+def _config_rows(loaded: LoadedSettings) -> list[tuple[str, Any, Any]]:
+    return [
+        (key, mask_secrets(get_config_value(loaded.settings, key)), loaded.origins[key]) for key in list_config_keys()
+    ]

@@ -1,57 +1,61 @@
-"""What is there against what is known."""
+"""The `reconcile_providers` command."""
 
 from typing import Annotated, Any
 
 import typer
 from rich.text import Text
 
-from iarnet.cli.arguments import Yes, confirm
-from iarnet.cli.exit_codes import FAILED
-from iarnet.cli.output import styled
-from iarnet.cli.session import Session, session_of
+from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.exit_codes import EXIT_FAILED
+from iarnet.cli.output import style_status
+from iarnet.cli.session import CliSession, get_session
 
-_COLUMNS = ("provider", "what", "name", "application", "action", "", "why")
+_COLUMNS = ("provider", "kind", "name", "application", "action", "outcome", "reason")
 
 
-def reconcile(
+def reconcile_providers(
     ctx: typer.Context,
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="only say what would be done")] = False,
-    provider: Annotated[str, typer.Option(metavar="ID", help="only this provider")] = "",
-    remove_volumes: Annotated[
-        bool, typer.Option("--remove-volumes", help="also the data of applications that are gone")
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Show the planned actions without performing them.")
     ] = False,
-    yes: Yes = False,
+    provider: Annotated[str, typer.Option(metavar="ID", help="Reconcile only this provider.")] = "",
+    remove_volumes: Annotated[
+        bool, typer.Option("--remove-volumes", help="Also remove the volumes of deleted applications.")
+    ] = False,
+    yes: YesOption = False,
 ) -> None:
-    """Compare providers with what is recorded, and put right what differs."""
-    session = session_of(ctx)
+    """Repair drift between providers and the recorded state."""
+    session = get_session(ctx)
     if dry_run:
-        asked = {"provider": provider or None, "remove_volumes": remove_volumes or None}
-        found = session.node.get("reconciliation", **asked)
+        query = {"provider": provider or None, "remove_volumes": remove_volumes or None}
+        found = session.client.get("reconciliation", **query)
     else:
         if remove_volumes:
-            confirm(session, "Remove the data of applications that are gone?", yes=yes)
+            confirm_action(session, "Remove the volumes of deleted applications?", yes=yes)
         body = {"provider_id": provider, "remove_volumes": remove_volumes}
-        found = session.node.post("reconciliation", body=body)
-    _show(session, found["providers"])
+        found = session.client.post("reconciliation", body=body)
+    _print_reports(session, found["providers"])
     outcomes = {finding["outcome"] for report in found["providers"] for finding in report["findings"]}
     if "failed" in outcomes or any(report["problem"] for report in found["providers"]):
-        raise typer.Exit(FAILED)
+        raise typer.Exit(EXIT_FAILED)
 
 
-def _show(session: Session, reports: list[dict[str, Any]]) -> None:
-    if session.show.json:
-        return session.show.document({"providers": reports})
+def _print_reports(session: CliSession, reports: list[dict[str, Any]]) -> None:
+    if session.output.json:
+        return session.output.print_json({"providers": reports})
     if rows := [_row(report["provider_id"], finding) for report in reports for finding in report["findings"]]:
-        session.show.table(_COLUMNS, rows)
+        session.output.print_table(_COLUMNS, rows)
     for report in reports:
         if report["problem"]:
-            session.show.note(f"{report['provider_id']} could not be compared: {report['problem']}", style="yellow")
+            session.output.print_note(
+                f"{report['provider_id']}: reconciliation failed: {report['problem']}", style="yellow"
+            )
         elif not report["findings"]:
-            session.show.text(f"{report['provider_id']}: all is as it should be")
+            session.output.print_text(f"{report['provider_id']}: no drift")
     return None
 
 
 def _row(provider: str, finding: dict[str, Any]) -> tuple[str | Text, ...]:
-    why = finding["problem"] or finding["reason"]
-    what = (finding["kind"], finding["name"], finding["app"], finding["action"])
-    return (provider, *what, styled(finding["outcome"]), why)
+    reason = finding["problem"] or finding["reason"]
+    cells = (finding["kind"], finding["name"], finding["app"], finding["action"])
+    return (provider, *cells, style_status(finding["outcome"]), reason)

@@ -1,52 +1,61 @@
-"""Values that are stored sealed: they go in and never come out."""
+"""The `secrets` commands. Values are stored encrypted and can't be read back."""
 
 import sys
 from typing import Annotated
 
 import typer
 
-from iarnet.cli.arguments import Yes, confirm
-from iarnet.cli.session import Session, session_of
+from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
-SecretName = Annotated[
-    str, typer.Argument(metavar="NAME", help="such as shop/api-key or credentials/github", show_default=False)
+_SecretArgument = Annotated[
+    str, typer.Argument(metavar="NAME", help="Such as shop/api-key or credentials/github.", show_default=False)
 ]
 
 
-def set_(ctx: typer.Context, name: SecretName) -> None:
-    """Store a secret. Its value is asked for, or read from standard input; arguments are seen by others."""
-    session = session_of(ctx)
-    session.node.put("secrets", name, body={"value": _value(session)})
-    session.show.result({"name": name, "stored": True}, f"{name} is stored")
+def set_secret(ctx: typer.Context, name: _SecretArgument) -> None:
+    """Store a secret.
+
+    The value is read from a prompt or from standard input, because other users can see command-line arguments.
+    """
+    session = get_session(ctx)
+    session.client.put("secrets", name, body={"value": _read_value(session)})
+    session.output.print_result({"name": name, "stored": True}, f"Stored secret {name}.")
 
 
-def ls(ctx: typer.Context) -> None:
-    """The names of all secrets."""
-    session = session_of(ctx)
-    found = session.node.get("secrets")
-    session.show.result(found, "\n".join(found["names"]) or "no secrets yet: `iarnet secrets set NAME`")
+def list_secrets(ctx: typer.Context) -> None:
+    """List secret names."""
+    session = get_session(ctx)
+    found = session.client.get("secrets")
+    session.output.print_result(
+        found, "\n".join(found["names"]) or "No secrets. Add one with `iarnet secrets set NAME`."
+    )
 
 
-def rm(
+def delete_secret(
     ctx: typer.Context,
-    name: SecretName,
-    yes: Yes = False,
-    force: Annotated[bool, typer.Option("--force", help="also one that is used")] = False,
+    name: _SecretArgument,
+    yes: YesOption = False,
+    force: Annotated[bool, typer.Option("--force", help="Delete the secret even if it is in use.")] = False,
 ) -> None:
-    """Forget a secret."""
-    session = session_of(ctx)
-    confirm(session, f"Forget {name}?", yes=yes)
-    session.node.delete("secrets", name, force=force)
-    session.show.result({"name": name, "removed": True}, f"{name} is forgotten")
+    """Delete a secret."""
+    session = get_session(ctx)
+    confirm_action(session, f"Delete secret {name}?", yes=yes)
+    session.client.delete("secrets", name, force=force)
+    session.output.print_result({"name": name, "removed": True}, f"Deleted secret {name}.")
 
 
-def _value(session: Session) -> str:
+def _read_value(session: CliSession) -> str:
     if sys.stdin.isatty():
-        value: str = typer.prompt("value", hide_input=True, err=True)
+        value: str = typer.prompt("Value", hide_input=True, err=True)
     else:
-        # The line end belongs to `echo`, not to the token; those inside belong to a key.
+        # Strip only the newline that `echo` appends; inner newlines belong to the value, as in a PEM key.
         value = sys.stdin.read().removesuffix("\n").removesuffix("\r")
     if not value:
-        raise InvalidInput("there is no value", where="standard input", hint="pipe it in, or run this on a terminal")
+        raise InvalidInput(
+            "The secret value is empty.",
+            where="standard input",
+            hint="Pipe the value to standard input, or run the command in a terminal.",
+        )
     return value

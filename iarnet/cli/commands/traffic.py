@@ -1,128 +1,167 @@
-"""Who takes requests, and which requests go where."""
+"""The `list_endpoints` and `routes` commands."""
 
 import re
 from typing import Annotated, Any
 
 import typer
 
-from iarnet.cli.arguments import App, Component, Yes, confirm, pairs
-from iarnet.cli.commands.apps import TRAFFIC, checked_app, is_asked, traffic_of
-from iarnet.cli.output import styled
-from iarnet.cli.session import Session, session_of
+from iarnet.cli.arguments import (
+    REVISION_PATTERN,
+    AppArgument,
+    ComponentArgument,
+    PortOption,
+    YesOption,
+    confirm_action,
+    parse_key_values,
+    validate_app_name,
+)
+from iarnet.cli.commands.apps import TRAFFIC_COLUMNS, format_traffic, has_recent_traffic
+from iarnet.cli.output import style_status
+from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
-BACKEND = re.compile(
-    r"(?P<component>[a-z0-9-]{1,40})(:(?P<port>[0-9]{1,5}))?(@r?(?P<revision>[0-9]{1,9}))?(=(?P<weight>[0-9]{1,5}))?"
+_BACKEND_PATTERN = re.compile(
+    rf"(?P<component>[a-z0-9-]{{1,40}})(:(?P<port>[0-9]{{1,5}}))?(@{REVISION_PATTERN})?(=(?P<weight>[0-9]{{1,5}}))?"
 )
-ENDPOINTS = ("endpoint", "component", "state", "health", "address", "share", "revision", "active", "total", "errors")
-ROUTES = ("route", "component", "takes", "goes to", "timeout", "retries", "published")
+_ENDPOINT_COLUMNS = (
+    "endpoint",
+    "component",
+    "state",
+    "health",
+    "address",
+    "weight",
+    "revision",
+    "active",
+    "total",
+    "errors",
+)
+_ROUTE_COLUMNS = ("route", "component", "match", "backends", "timeout", "retries", "published")
 
-OfApp = Annotated[
-    str | None, typer.Argument(metavar="APP", help="only those of this application", show_default=False)
+AppFilterArgument = Annotated[
+    str | None, typer.Argument(metavar="APP", help="Filter by application.", show_default=False)
 ]
-RouteId = Annotated[str, typer.Argument(metavar="ID", help="as `iarnet routes` shows it", show_default=False)]
+_RouteArgument = Annotated[
+    str, typer.Argument(metavar="ID", help="Route ID, as listed by `iarnet routes`.", show_default=False)
+]
 
 
-def endpoints(ctx: typer.Context, app: OfApp = None) -> None:
-    """Who takes requests, and what each is doing."""
-    session = session_of(ctx)
-    found = _asked(session, "endpoints", app)
-    if session.show.json:
-        return session.show.document(found)
+def list_endpoints(ctx: typer.Context, app: AppFilterArgument = None) -> None:
+    """List gateway endpoints with their health and load."""
+    session = get_session(ctx)
+    found = _fetch(session, "endpoints", app)
+    if session.output.json:
+        return session.output.print_json(found)
     if found["problem"]:
-        session.show.note(f"their load is not known: {found['problem']}", style="yellow")
+        session.output.print_note(f"Load statistics are unavailable: {found['problem']}", style="yellow")
     if not found["endpoints"]:
-        return session.show.text("no endpoints: nothing that runs is reached through the gateway")
-    return session.show.table(ENDPOINTS, [_endpoint_row(e) for e in found["endpoints"]])
+        return session.output.print_text("No endpoints. No running component is served by the gateway.")
+    return session.output.print_table(_ENDPOINT_COLUMNS, [_endpoint_row(e) for e in found["endpoints"]])
 
 
-def ls(ctx: typer.Context, app: OfApp = None) -> None:
-    """Which requests go where: what deployments lead, and the routes that were added."""
-    session = session_of(ctx)
-    found = _asked(session, "routes", app)
-    if session.show.json:
-        return session.show.document(found)
+def list_routes(ctx: typer.Context, app: AppFilterArgument = None) -> None:
+    """List routes, including those created by deployments."""
+    session = get_session(ctx)
+    found = _fetch(session, "routes", app)
+    if session.output.json:
+        return session.output.print_json(found)
     if not found["routes"]:
-        return session.show.text("no routes: nothing that runs is reached through the gateway")
-    busy = any(map(is_asked, found["routes"]))
-    rows = [(*_route_row(r), *(traffic_of(r) if busy else ())) for r in found["routes"]]
-    session.show.table((*ROUTES, *(TRAFFIC if busy else ())), rows)
+        return session.output.print_text("No routes. No running component is served by the gateway.")
+    show_traffic = any(map(has_recent_traffic, found["routes"]))
+    rows = [(*_route_row(r), *(format_traffic(r) if show_traffic else ())) for r in found["routes"]]
+    session.output.print_table((*_ROUTE_COLUMNS, *(TRAFFIC_COLUMNS if show_traffic else ())), rows)
     for route in found["routes"]:
-        for note in (*route["notes"], *_bounded(route)):
-            session.show.note(f"{route['id']}: {note}", style="yellow")
+        for note in (*route["notes"], *_circuit_breaker_notes(route)):
+            session.output.print_note(f"{route['id']}: {note}", style="yellow")
     return None
 
 
-def add(
+def add_route(
     ctx: typer.Context,
-    app: App,
-    component: Component,
+    app: AppArgument,
+    component: ComponentArgument,
     to: Annotated[
         list[str] | None,
         typer.Option(
             metavar="COMPONENT[:PORT][@REVISION][=WEIGHT]",
-            help="api=90, api-next=10; else the component itself; repeatable",
+            help="Backend, such as api=90 or api@r3=10. Defaults to COMPONENT. Repeatable.",
         ),
     ] = None,
-    path: Annotated[str, typer.Option(help="prefix of the path, whole segments")] = "/",
-    hosts: Annotated[list[str] | None, typer.Option("--host", help="name that is asked for; repeatable")] = None,
-    headers: Annotated[list[str] | None, typer.Option("--header", metavar="KEY=VALUE", help="repeatable")] = None,
-    cookies: Annotated[list[str] | None, typer.Option("--cookie", metavar="KEY=VALUE", help="repeatable")] = None,
-    port: Annotated[int, typer.Option(help="of the component; else its first with HTTP", min=0, max=65535)] = 0,
-    mirror: Annotated[str | None, typer.Option(metavar="COMPONENT", help="gets a copy of each request")] = None,
-    timeout: Annotated[float | None, typer.Option(metavar="S", help="seconds that an answer may take")] = None,
+    path: Annotated[str, typer.Option(metavar="PREFIX", help="Match this path prefix (whole segments).")] = "/",
+    hosts: Annotated[
+        list[str] | None, typer.Option("--host", metavar="HOST", help="Match this Host header. Repeatable.")
+    ] = None,
+    headers: Annotated[
+        list[str] | None, typer.Option("--header", metavar="KEY=VALUE", help="Match this header. Repeatable.")
+    ] = None,
+    cookies: Annotated[
+        list[str] | None, typer.Option("--cookie", metavar="KEY=VALUE", help="Match this cookie. Repeatable.")
+    ] = None,
+    port: PortOption = 0,
+    mirror: Annotated[
+        str | None, typer.Option(metavar="COMPONENT", help="Send a copy of each request to this component.")
+    ] = None,
+    timeout: Annotated[float | None, typer.Option(metavar="SECONDS", help="Request timeout.")] = None,
     retries: Annotated[
         int | None,
         typer.Option(
-            help="of a request that reached nobody; else until somebody is there", min=0, max=10, show_default=False
+            metavar="N",
+            help="Maximum retries (0-10) of a request that reached no backend. By default, retry for up to 30 s.",
+            min=0,
+            max=10,
+            show_default=False,
         ),
     ] = None,
-    id: Annotated[str | None, typer.Option("--id", metavar="ID", help="its name; else one is made")] = None,
-    replace: Annotated[bool, typer.Option("--replace", help="in the place of the route that has this ID")] = False,
+    id: Annotated[str | None, typer.Option("--id", metavar="ID", help="Route ID. Generated by default.")] = None,
+    replace: Annotated[bool, typer.Option("--replace", help="Replace the route named by --id.")] = False,
 ) -> None:
-    """Lead the requests to a component that match everything given here elsewhere."""
-    session = session_of(ctx)
+    """Route a component's matching requests to other backends."""
+    session = get_session(ctx)
     body = {
-        "app": checked_app(app),
+        "app": validate_app_name(app),
         "component": component,
         "port": port,
         "hosts": hosts or [],
         "path": path,
-        "headers": pairs(headers, "--header", example="x-beta=yes"),
-        "cookies": pairs(cookies, "--cookie", example="group=b"),
-        "to": [_backend(text) for text in to or (component,)],
+        "headers": parse_key_values(headers, "--header", example="x-beta=yes"),
+        "cookies": parse_key_values(cookies, "--cookie", example="group=b"),
+        "to": [_parse_backend(text) for text in to or (component,)],
         "mirror": mirror,
         "timeout_s": timeout,
         "retries": retries,
     }
     if replace and not id:
-        raise InvalidInput("which route?", where="--replace", hint="name it with --id: `iarnet routes` shows them")
+        raise InvalidInput("--replace requires --id.", where="--replace", hint="List route IDs with `iarnet routes`.")
     if replace:
-        found = session.node.put("communication", "routes", id or "", body=body)
+        found = session.client.put("communication", "routes", id or "", body=body)
     else:
-        found = session.node.post("communication", "routes", body=body | {"id": id})
-    session.show.result(found, f"{found['id']}: {_takes(found)} -> {_backends(found)}")
+        found = session.client.post("communication", "routes", body=body | {"id": id})
+    session.output.print_result(found, f"{found['id']}: {_format_match(found)} -> {_format_backends(found)}")
 
 
-def rm(ctx: typer.Context, route: RouteId, yes: Yes = False) -> None:
-    """Remove a route. Its requests go to their component again."""
-    session = session_of(ctx)
-    confirm(session, f"Remove {route}?", yes=yes)
-    session.node.delete("communication", "routes", route)
-    session.show.result({"id": route, "removed": True}, f"{route} is removed")
+def remove_route(ctx: typer.Context, route: _RouteArgument, yes: YesOption = False) -> None:
+    """Remove a route.
+
+    Its requests go to the component again.
+    """
+    session = get_session(ctx)
+    confirm_action(session, f"Remove {route}?", yes=yes)
+    session.client.delete("communication", "routes", route)
+    session.output.print_result({"id": route, "removed": True}, f"Removed route {route}.")
 
 
-def _asked(session: Session, what: str, app: str | None) -> dict[str, Any]:
-    found: dict[str, Any] = session.node.get("communication", what, app=checked_app(app) if app is not None else None)
+def _fetch(session: CliSession, resource: str, app: str | None) -> dict[str, Any]:
+    found: dict[str, Any] = session.client.get(
+        "communication", resource, app=validate_app_name(app) if app is not None else None
+    )
     return found
 
 
-def _backend(text: str) -> dict[str, Any]:
-    """`api:8080@3=10` -> component, port, revision and weight. Raises `InvalidInput`."""
-    match = BACKEND.fullmatch(text)
+def _parse_backend(text: str) -> dict[str, Any]:
+    """Parse a backend such as `api:8080@r3=10`. Raises `InvalidInput`."""
+    match = _BACKEND_PATTERN.fullmatch(text)
     if match is None:
-        hint = "write --to api=90 --to api-next=10"
-        raise InvalidInput(f"`{text}` is not COMPONENT[:PORT][@REVISION][=WEIGHT]", where="--to", hint=hint)
+        hint = "For example: --to api=90 --to api-next=10."
+        raise InvalidInput(f"Expected COMPONENT[:PORT][@REVISION][=WEIGHT], got `{text}`.", where="--to", hint=hint)
     numbers = {key: int(match[key]) for key in ("port", "revision", "weight") if match[key]}
     return {"component": match["component"], **numbers}
 
@@ -133,19 +172,19 @@ def _endpoint_row(endpoint: dict[str, Any]) -> tuple[Any, ...]:
     return (
         endpoint["instance"],
         f"{endpoint['app']}/{endpoint['component']}",
-        styled(endpoint["state"]),
-        styled(endpoint["health"]),
+        style_status(endpoint["state"]),
+        style_status(endpoint["health"]),
         f"{host}:{ports}" if ports else endpoint["address"],
         endpoint["weight"],
         f"r{endpoint['revision']}" if endpoint["revision"] else "",
-        *_load(endpoint["load"]),
+        *_format_load(endpoint["load"]),
     )
 
 
-def _load(load: dict[str, Any] | None) -> tuple[str, str, str]:
+def _format_load(load: dict[str, Any] | None) -> tuple[str, str, str]:
     if load is None:
         return ("", "", "")
-    active = f"{load['requests']} in {load['connections']} connections"
+    active = f"{load['requests']} on {load['connections']} connections"
     return (active, str(load["requests_total"]), str(load["errors_total"]))
 
 
@@ -153,38 +192,44 @@ def _route_row(route: dict[str, Any]) -> tuple[str, ...]:
     return (
         route["id"],
         f"{route['app']}/{route['component']}",
-        _takes(route),
-        _backends(route),
+        _format_match(route),
+        _format_backends(route),
         "" if route["timeout_s"] is None else f"{route['timeout_s']:g} s",
         "" if route["retries"] is None else str(route["retries"]),
         route["published"],
     )
 
 
-def _bounded(route: dict[str, Any]) -> list[str]:
-    """`2 requests at a time, no more for now; 3 were turned away`."""
-    full = [f"{route['limits'][what]} {what} at a time, no more for now" for what in route["full"]]
-    away = [f"{route['refused_total']} were turned away because of its limits"] if route["refused_total"] else []
-    return full + away
+def _circuit_breaker_notes(route: dict[str, Any]) -> list[str]:
+    """Describe the route's open circuit breakers and its rejection count."""
+    full = [
+        f"circuit breaker open: limit of {route['limits'][limit]} concurrent {limit} reached"
+        for limit in route["full"]
+    ]
+    rejected = [f"{route['refused_total']} rejected by circuit breakers"] if route["refused_total"] else []
+    return full + rejected
 
 
-def _takes(route: dict[str, Any]) -> str:
-    """`http api:8080/orders host=shop.example x-beta=yes`."""
-    where = route["inside"] or f"{route['component']}:{route['port']}"
-    given = [f"host={host}" for host in route["hosts"]]
-    given += [f"{name}={value}" for name, value in route["headers"].items()]
-    given += [f"cookie {name}={value}" for name, value in route["cookies"].items()]
+def _format_match(route: dict[str, Any]) -> str:
+    """Format a route's match, such as `http api:8080/orders host=shop.example x-beta=yes`."""
+    address = route["inside"] or f"{route['component']}:{route['port']}"
+    conditions = [f"host={host}" for host in route["hosts"]]
+    conditions += [f"{name}={value}" for name, value in route["headers"].items()]
+    conditions += [f"cookie {name}={value}" for name, value in route["cookies"].items()]
     path = "" if route["path"] == "/" else route["path"]
-    return " ".join([route["protocol"] or "", f"{where}{path}", *given]).strip()
+    return " ".join([route["protocol"] or "", f"{address}{path}", *conditions]).strip()
 
 
-def _backends(route: dict[str, Any]) -> str:
-    """`api 90%, api@r3 10%, copy to audit`."""
+def _format_backends(route: dict[str, Any]) -> str:
+    """Format a route's backends, such as `api 90%, api@r3 10%, mirror audit`."""
     total = sum(b["weight"] for b in route["to"])
-    shares = [f"{_name(b)} {b['weight'] / total:.0%}" if len(route["to"]) > 1 else _name(b) for b in route["to"]]
-    return ", ".join(shares + ([f"copy to {route['mirror']}"] if route["mirror"] else []))
+    shares = [
+        f"{_format_backend(b)} {b['weight'] / total:.0%}" if len(route["to"]) > 1 else _format_backend(b)
+        for b in route["to"]
+    ]
+    return ", ".join(shares + ([f"mirror {route['mirror']}"] if route["mirror"] else []))
 
 
-def _name(backend: dict[str, Any]) -> str:
+def _format_backend(backend: dict[str, Any]) -> str:
     port = f":{backend['port']}" if backend["port"] else ""
     return f"{backend['component']}{port}" + (f"@r{backend['revision']}" if backend["revision"] else "")

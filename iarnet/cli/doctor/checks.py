@@ -1,4 +1,4 @@
-"""What a node needs from its machine, each looked at by itself: what is there, and how to fix what is not."""
+"""Checks of a node's prerequisites. Each reports what it found and how to fix a problem."""
 
 import asyncio
 import os
@@ -19,40 +19,42 @@ from sqlalchemy import make_url
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from iarnet.cli.doctor.docker import engine_checks
-from iarnet.cli.doctor.ports import port_checks
-from iarnet.cli.doctor.result import WAIT_S, Check, Machine
+from iarnet.cli.doctor.docker import check_docker
+from iarnet.cli.doctor.ports import check_ports
+from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, CheckContext, CheckResult
 from iarnet.config.sections import parse_address
-from iarnet.config.sources import masked
+from iarnet.config.sources import mask_secrets
 from iarnet.errors import PrerequisiteMissing
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import GIB, MIB
 
-OLDEST_GIT = (2, 37)
+MIN_GIT_VERSION = (2, 37)
 
 
-def run_checks(machine: Machine) -> Iterator[Check]:
-    """One after the other; each is given away as soon as it is known."""
-    yield _mode(machine)
-    yield _python(machine)
-    yield _git(machine)
-    yield _ssh(machine)
-    yield _temporal(machine)
-    yield from _envoy(machine)
-    yield from _analyser(machine)
-    yield from engine_checks(machine)
-    yield from port_checks(machine)
-    yield _disk(machine)
-    yield _memory(machine)
-    yield from _data_dir(machine)
-    yield _database(machine)
-    yield _exposure(machine)
+def run_checks(machine: CheckContext) -> Iterator[CheckResult]:
+    """Run all checks in order, yielding each result as soon as it is available."""
+    yield _check_mode(machine)
+    yield _check_python(machine)
+    yield _check_git(machine)
+    yield _check_ssh(machine)
+    yield _check_temporal(machine)
+    yield from _check_envoy(machine)
+    yield from _check_analyzer(machine)
+    yield from check_docker(machine)
+    yield from check_ports(machine)
+    yield _check_disk(machine)
+    yield _check_memory(machine)
+    yield from _check_data_dir(machine)
+    yield _check_database(machine)
+    yield _check_exposure(machine)
 
 
-def answers(address: str) -> bool:
-    """Whether a node's API is there."""
+def is_api_reachable(address: str) -> bool:
+    """Return whether a node's API responds at `address`."""
     try:
-        return httpx.get(f"{address}/api/health", timeout=WAIT_S, trust_env=False, verify=False).status_code in (
+        return httpx.get(
+            f"{address}/api/health", timeout=CHECK_TIMEOUT_S, trust_env=False, verify=False
+        ).status_code in (
             200,
             503,
         )
@@ -60,143 +62,158 @@ def answers(address: str) -> bool:
         return False
 
 
-def _mode(machine: Machine) -> Check:
-    from workers.process.mode import looks_for_docker, settled
+def _check_mode(machine: CheckContext) -> CheckResult:
+    from workers.process.mode import resolve_mode, uses_local_docker
 
     try:
-        settings = settled(machine.settings, machine.environ)
+        settings = resolve_mode(machine.settings, machine.environ)
     except PrerequisiteMissing as error:
-        return Check(name="mode", state="fail", says=error.message, fix=error.hint)
+        return CheckResult(name="mode", state="fail", message=error.message, fix=error.hint)
     if settings.mode == "standalone":
-        return Check(name="mode", state="ok", says="standalone")
-    engine = f", with the engine at {settings.docker.host}" if looks_for_docker(settings) else ""
-    says = f"in a Kubernetes cluster{engine}; this version has no Kubernetes provider"
-    fix = "" if engine else "nothing runs here until a provider is connected: iarnet providers add"
-    return Check(name="mode", state="warn" if fix else "ok", says=says, fix=fix)
+        return CheckResult(name="mode", state="ok", message="standalone")
+    engine = f", with the engine at {settings.docker.host}" if uses_local_docker(settings) else ""
+    message = f"in a Kubernetes cluster{engine}; this version has no Kubernetes provider"
+    fix = "" if engine else "Add a provider with `iarnet providers add`; nothing can be deployed without one."
+    return CheckResult(name="mode", state="warn" if fix else "ok", message=message, fix=fix)
 
 
-def _python(_: Machine) -> Check:
-    # An older one does not get this far: the package refuses to be installed.
-    return Check(name="python", state="ok", says=f"{sys.version.split()[0]} at {sys.executable}")
+def _check_python(_: CheckContext) -> CheckResult:
+    # No version check is needed: the package can't be installed on an older Python.
+    return CheckResult(name="python", state="ok", message=f"{sys.version.split()[0]} at {sys.executable}")
 
 
-def _git(machine: Machine) -> Check:
+def _check_git(machine: CheckContext) -> CheckResult:
     program = shutil.which(machine.settings.git.binary, path=machine.environ.get("PATH"))
     if not program:
-        return Check(name="git", state="fail", says="not found", fix="install git, or set `git.binary`")
-    said = _output(program, "--version")
-    found = re.match(r"git version (\d+)\.(\d+)", said)
+        return CheckResult(name="git", state="fail", message="not found", fix="Install Git, or set `git.binary`.")
+    output = _command_output(program, "--version")
+    found = re.match(r"git version (\d+)\.(\d+)", output)
     version = (int(found[1]), int(found[2])) if found else (0, 0)
-    if version < OLDEST_GIT:
-        return Check(name="git", state="fail", says=f"{said or program} is too old", fix="install git 2.37 or newer")
-    return Check(name="git", state="ok", says=f"{said.removeprefix('git version ')} at {program}")
+    if version < MIN_GIT_VERSION:
+        return CheckResult(
+            name="git", state="fail", message=f"{output or program} is too old", fix="Install Git 2.37 or newer."
+        )
+    return CheckResult(name="git", state="ok", message=f"{output.removeprefix('git version ')} at {program}")
 
 
-def _temporal(machine: Machine) -> Check:
+def _check_temporal(machine: CheckContext) -> CheckResult:
     address = machine.settings.temporal.address
     if address:
-        return _connects("temporal", parse_address(address), "start it, or correct `temporal.address`")
-    from workers.temporal.embedded_server import find
+        return _check_tcp("temporal", parse_address(address), "Start Temporal, or correct `temporal.address`.")
+    from workers.temporal.embedded_server import find_temporal_binary
 
     try:
-        program = find(machine.settings.temporal.binary)
+        program = find_temporal_binary(machine.settings.temporal.binary)
     except PrerequisiteMissing as error:
-        return Check(name="temporal", state="fail", says=error.message, fix=error.hint)
-    said = _output(program, "--version")
-    if not said:
-        return Check(name="temporal", state="fail", says=f"{program} does not run", fix="install it again")
-    return Check(name="temporal", state="ok", says=f"{said.splitlines()[0]} at {program}")
+        return CheckResult(name="temporal", state="fail", message=error.message, fix=error.hint)
+    output = _command_output(program, "--version")
+    if not output:
+        return CheckResult(name="temporal", state="fail", message=f"{program} failed to run", fix="Reinstall it.")
+    return CheckResult(name="temporal", state="ok", message=f"{output.splitlines()[0]} at {program}")
 
 
-def _ssh(machine: Machine) -> Check:
+def _check_ssh(machine: CheckContext) -> CheckResult:
     program = shutil.which("ssh", path=machine.environ.get("PATH"))
-    fix = "" if program else "install the OpenSSH client if an engine or a repository is reached by SSH"
-    return Check(name="ssh", state="ok" if program else "warn", says=program or "not found", fix=fix)
+    fix = "" if program else "Install the OpenSSH client to reach Docker engines or repositories over SSH."
+    return CheckResult(name="ssh", state="ok" if program else "warn", message=program or "not found", fix=fix)
 
 
-def _envoy(machine: Machine) -> Iterator[Check]:
-    """Only where a gateway is to run."""
+def _check_envoy(machine: CheckContext) -> Iterator[CheckResult]:
+    """Check the Envoy binary, if the gateway is enabled."""
     if not machine.settings.gateway.enabled:
         return
-    from iarnet.gateway.envoy.process.local import program
+    from iarnet.gateway.envoy.process.local import find_envoy_binary
 
     try:
-        found = program(machine.settings.gateway.binary)
+        found = find_envoy_binary(machine.settings.gateway.binary)
     except PrerequisiteMissing as error:
-        yield Check(name="envoy", state="fail", says=error.message, fix=error.hint)
+        yield CheckResult(name="envoy", state="fail", message=error.message, fix=error.hint)
         return
-    said = re.search(r"/(\d+\.\d+\.\d+)", _output(found, "--version"))
-    if said:
-        yield Check(name="envoy", state="ok", says=f"{said[1]} at {found}")
+    output = re.search(r"/(\d+\.\d+\.\d+)", _command_output(found, "--version"))
+    if output:
+        yield CheckResult(name="envoy", state="ok", message=f"{output[1]} at {found}")
     else:
-        yield Check(name="envoy", state="fail", says=f"{found} does not run", fix="install it again")
+        yield CheckResult(name="envoy", state="fail", message=f"{found} failed to run", fix="Reinstall it.")
 
 
-def _analyser(machine: Machine) -> Iterator[Check]:
-    """Only where one was set. Without it the built-in one is asked, so nothing fails."""
+def _check_analyzer(machine: CheckContext) -> Iterator[CheckResult]:
+    """Check the external analyzer, if configured. It only warns, because the built-in one is the fallback."""
     if address := machine.settings.analysis.address:
-        fix = "start it, or correct `analysis.address`; until then the built-in analysis stands in"
-        check = _connects("analyser", parse_address(address), fix)
+        fix = "Start the analyzer, or correct `analysis.address`. Until then, the built-in analyzer is used."
+        check = _check_tcp("analyzer", parse_address(address), fix)
         yield check if check.state == "ok" else check.model_copy(update={"state": "warn"})
 
 
-def _disk(machine: Machine) -> Check:
-    folder = _existing(machine.settings.data_dir)
-    free = shutil.disk_usage(folder).free
-    says = f"{format_size(free)} free at {folder}"
+def _check_disk(machine: CheckContext) -> CheckResult:
+    directory = _nearest_existing_path(machine.settings.data_dir)
+    free = shutil.disk_usage(directory).free
+    message = f"{format_size(free)} free at {directory}"
     if free < GIB:
-        return Check(name="disk", state="fail", says=says, fix="make room, or set `data_dir` to a larger disk")
+        return CheckResult(
+            name="disk", state="fail", message=message, fix="Free disk space, or move `data_dir` to a larger disk."
+        )
     if free < 5 * GIB:
-        return Check(name="disk", state="warn", says=says, fix="images and builds soon need more than 5Gi")
-    return Check(name="disk", state="ok", says=says)
+        return CheckResult(
+            name="disk",
+            state="warn",
+            message=message,
+            fix="Free disk space; images and builds soon need more than 5Gi.",
+        )
+    return CheckResult(name="disk", state="ok", message=message)
 
 
-def _memory(machine: Machine) -> Check:
+def _check_memory(machine: CheckContext) -> CheckResult:
     memory = psutil.virtual_memory()
-    says = f"{format_size(memory.available)} of {format_size(memory.total)} available"
+    message = f"{format_size(memory.available)} of {format_size(memory.total)} available"
     if memory.available < machine.settings.system_reserve.memory_bytes + 256 * MIB:
-        fix = "nothing would be placed here: end other programs, or lower `system_reserve.memory`"
-        return Check(name="memory", state="warn", says=says, fix=fix)
-    return Check(name="memory", state="ok", says=says)
+        fix = "Stop other programs, or lower `system_reserve.memory`; otherwise nothing can be placed here."
+        return CheckResult(name="memory", state="warn", message=message, fix=fix)
+    return CheckResult(name="memory", state="ok", message=message)
 
 
-def _data_dir(machine: Machine) -> Iterator[Check]:
-    folder = machine.settings.data_dir
-    there = _existing(folder)
-    if not os.access(there, os.W_OK | os.X_OK):
-        says = f"{there} can't be written"
-        yield Check(name="data directory", state="fail", says=says, fix="change its owner, or set `data_dir`")
+def _check_data_dir(machine: CheckContext) -> Iterator[CheckResult]:
+    directory = machine.settings.data_dir
+    existing = _nearest_existing_path(directory)
+    if not os.access(existing, os.W_OK | os.X_OK):
+        message = f"{existing} is not writable"
+        yield CheckResult(
+            name="data directory", state="fail", message=message, fix="Change its owner, or set `data_dir`."
+        )
     else:
-        made = "" if there == folder else ", will be made"
-        yield Check(name="data directory", state="ok", says=f"{folder}{made}")
+        suffix = "" if existing == directory else " (will be created)"
+        yield CheckResult(name="data directory", state="ok", message=f"{directory}{suffix}")
     for file in (machine.settings.token_file, machine.settings.secrets.key_file):
         if file.exists() and file.stat().st_mode & 0o077:
-            yield Check(name=file.name, state="fail", says=f"{file} can be read by others", fix=f"chmod 600 {file}")
+            yield CheckResult(
+                name=file.name, state="fail", message=f"{file} is readable by other users", fix=f"chmod 600 {file}"
+            )
 
 
-def _database(machine: Machine) -> Check:
+def _check_database(machine: CheckContext) -> CheckResult:
     url = machine.settings.database_url
     if url.startswith("sqlite"):
-        return _sqlite(Path(make_url(url).database or ""))
-    shown, fix = str(masked(url)), "start it, or correct `database_url`"
+        return _check_sqlite(Path(make_url(url).database or ""))
+    safe_url, fix = str(mask_secrets(url)), "Start the database, or correct `database_url`."
     try:
-        asyncio.run(asyncio.wait_for(_select_one(url), WAIT_S))
+        asyncio.run(asyncio.wait_for(_select_one(url), CHECK_TIMEOUT_S))
     except (OSError, SQLAlchemyError, TimeoutError) as error:
-        why = str(getattr(error, "orig", None) or error).splitlines()[:1] or [type(error).__name__]
-        return Check(name="database", state="fail", says=f"{shown} does not answer: {masked(why[0])}", fix=fix)
-    return Check(name="database", state="ok", says=shown)
+        reasons = str(getattr(error, "orig", None) or error).splitlines()[:1] or [type(error).__name__]
+        return CheckResult(
+            name="database", state="fail", message=f"{safe_url} is unreachable: {mask_secrets(reasons[0])}", fix=fix
+        )
+    return CheckResult(name="database", state="ok", message=safe_url)
 
 
-def _sqlite(file: Path) -> Check:
+def _check_sqlite(file: Path) -> CheckResult:
     if not file.exists():
-        return Check(name="database", state="ok", says=f"{file}, will be made")
+        return CheckResult(name="database", state="ok", message=f"{file} (will be created)")
     try:
-        with closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True, timeout=WAIT_S)) as database:
+        with closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True, timeout=CHECK_TIMEOUT_S)) as database:
             database.execute("select count(*) from sqlite_master").fetchone()
     except sqlite3.Error as error:
-        fix = "put a backup in its place, or set `database_url` to another file"
-        return Check(name="database", state="fail", says=f"{file}: {error}", fix=fix)
-    return Check(name="database", state="ok", says=str(file))
+        fix = "Restore a backup, or set `database_url` to another file."
+        return CheckResult(name="database", state="fail", message=f"{file}: {error}", fix=fix)
+    return CheckResult(name="database", state="ok", message=str(file))
 
 
 async def _select_one(url: str) -> None:
@@ -210,34 +227,39 @@ async def _select_one(url: str) -> None:
         await engine.dispose()
 
 
-def _exposure(machine: Machine) -> Check:
+def _check_exposure(machine: CheckContext) -> CheckResult:
     address = machine.settings.api_address
     local = address.host in ("127.0.0.1", "::1", "localhost")
     if local or machine.settings.tls.enabled:
-        return Check(
-            name="exposure", state="ok", says=f"the API is at {address}" + (", this machine only" if local else "")
+        return CheckResult(
+            name="exposure", state="ok", message=f"API listens on {address}" + (" (loopback only)" if local else "")
         )
-    says = f"the API is at {address} without TLS: the token can be read on the way"
-    return Check(
-        name="exposure", state="warn", says=says, fix="set `tls`, or listen on loopback behind a proxy with TLS"
+    message = f"API listens on {address} without TLS; the token can be intercepted"
+    return CheckResult(
+        name="exposure",
+        state="warn",
+        message=message,
+        fix="Configure `tls`, or listen on loopback behind a TLS proxy.",
     )
 
 
-def _connects(name: str, address: Any, fix: str) -> Check:
+def _check_tcp(name: str, address: Any, fix: str) -> CheckResult:
     try:
-        socket.create_connection(address, timeout=WAIT_S).close()
+        socket.create_connection(address, timeout=CHECK_TIMEOUT_S).close()
     except OSError as error:
-        return Check(name=name, state="fail", says=f"{address} does not answer: {error.strerror or error}", fix=fix)
-    return Check(name=name, state="ok", says=f"{address} answers")
+        return CheckResult(
+            name=name, state="fail", message=f"{address} is unreachable: {error.strerror or error}", fix=fix
+        )
+    return CheckResult(name=name, state="ok", message=f"{address} is reachable")
 
 
-def _existing(path: Path) -> Path:
+def _nearest_existing_path(path: Path) -> Path:
     return next(p for p in (path, *path.parents) if p.exists())
 
 
-def _output(*argv: str) -> str:
+def _command_output(*argv: str) -> str:
     try:
-        done = subprocess.run(argv, capture_output=True, text=True, timeout=2 * WAIT_S, check=False)
+        process = subprocess.run(argv, capture_output=True, text=True, timeout=2 * CHECK_TIMEOUT_S, check=False)
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return done.stdout.strip() if done.returncode == 0 else ""
+    return process.stdout.strip() if process.returncode == 0 else ""

@@ -1,4 +1,4 @@
-"""The ports that a node wants: free, held by what it has started itself, or why they can't be had."""
+"""Checks that each port a node needs is free or held by the node itself."""
 
 import errno
 import json
@@ -9,82 +9,87 @@ from dataclasses import dataclass
 
 import psutil
 
-from iarnet.cli.doctor.result import Check, Machine, State
+from iarnet.cli.doctor.result import CheckContext, CheckResult, CheckState
 
 
 @dataclass(frozen=True)
 class _Port:
-    """`key` is its setting; `state` what it means that it can't be had, and `instead` what happens then."""
+    """A required port. `key` is its config key; if it is unavailable, `state` and `consequence` are reported."""
 
     name: str
     host: str
     number: int
     key: str
-    state: State
-    instead: str = ""
+    state: CheckState
+    consequence: str = ""
 
 
-def port_checks(machine: Machine) -> Iterator[Check]:
-    for port in _wanted(machine):
-        yield _check(machine, port)
+def check_ports(machine: CheckContext) -> Iterator[CheckResult]:
+    """Check the API, gRPC, Temporal and gateway ports."""
+    for port in _required_ports(machine):
+        yield _check_port(machine, port)
 
 
-def _wanted(machine: Machine) -> Iterator[_Port]:
+def _required_ports(machine: CheckContext) -> Iterator[_Port]:
     settings = machine.settings
-    yield _Port("port of the API", settings.api_address.host, settings.api_address.port, "listen_addr", "fail")
+    yield _Port("API port", settings.api_address.host, settings.api_address.port, "listen_addr", "fail")
     if grpc := settings.peer_address:
-        later = "gRPC is answered once it is free: "
-        yield _Port("port of gRPC", grpc.host, grpc.port, "peer_listen_addr", "warn", later)
+        grpc_note = "gRPC starts once the port is free. "
+        yield _Port("gRPC port", grpc.host, grpc.port, "peer_listen_addr", "warn", grpc_note)
     if not settings.temporal.address:
-        free = "nothing needs to be done, a free one is taken; or "
+        temporal_note = "No action is required: a free port is used instead. "
         temporal = settings.temporal
-        yield _Port("port of Temporal", "127.0.0.1", temporal.port, "temporal.port", "warn", free)
-        yield _Port("port of Temporal's web UI", "127.0.0.1", temporal.ui_port, "temporal.ui_port", "warn", free)
+        yield _Port("Temporal port", "127.0.0.1", temporal.port, "temporal.port", "warn", temporal_note)
+        yield _Port("Temporal UI port", "127.0.0.1", temporal.ui_port, "temporal.ui_port", "warn", temporal_note)
     if settings.gateway.enabled:
-        at, gateway, names = settings.docker.publish_address, settings.gateway, "no name works there: "
-        yield _Port("port for names", at, gateway.http_port, "gateway.http_port", "warn", names)
-        yield _Port("port for names with TLS", at, gateway.https_port, "gateway.https_port", "warn", names)
+        host, gateway, gateway_note = (
+            settings.docker.publish_address,
+            settings.gateway,
+            "Domains can't be served on this port. ",
+        )
+        yield _Port("gateway HTTP port", host, gateway.http_port, "gateway.http_port", "warn", gateway_note)
+        yield _Port("gateway HTTPS port", host, gateway.https_port, "gateway.https_port", "warn", gateway_note)
 
 
-def _check(machine: Machine, port: _Port) -> Check:
-    where = f"{port.host}:{port.number}"
+def _check_port(machine: CheckContext, port: _Port) -> CheckResult:
+    address = f"{port.host}:{port.number}"
     if port.number == 0:
-        return Check(name=port.name, state="ok", says="a free one is taken")
+        return CheckResult(name=port.name, state="ok", message="assigned automatically")
     with closing(socket.socket(socket.AF_INET6 if ":" in port.host else socket.AF_INET)) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind((port.host, port.number))
         except OSError as error:
-            return _taken(machine, port, error) or _refused(port, error)
-    return Check(name=port.name, state="ok", says=f"{where} is free")
+            return _report_own_listener(machine, port, error) or _report_bind_error(port, error)
+    return CheckResult(name=port.name, state="ok", message=f"{address} is free")
 
 
-def _taken(machine: Machine, port: _Port, error: OSError) -> Check | None:
-    """By something that is ours. The gateway goes on when its node has ended."""
+def _report_own_listener(machine: CheckContext, port: _Port, error: OSError) -> CheckResult | None:
+    """Return a passing result if this node holds the port, or its gateway, which outlives the node."""
     if error.errno != errno.EADDRINUSE:
         return None
     of_gateway = port.key.startswith("gateway.")
-    holder = _holder(port.number)
+    holder = _find_listener(port.number)
     if holder.pid == _gateway_pid(machine) if of_gateway and holder else machine.running and not of_gateway:
-        by = "the gateway" if of_gateway else "the node that runs here"
-        return Check(name=port.name, state="ok", says=f"{port.host}:{port.number}, taken by {by}")
+        by = "the gateway" if of_gateway else "the running node"
+        return CheckResult(name=port.name, state="ok", message=f"{port.host}:{port.number} is in use by {by}")
     return None
 
 
-def _refused(port: _Port, error: OSError) -> Check:
-    says = f"{port.host}:{port.number} can't be had: {error.strerror or error}"
-    do = "end what holds it"
-    if error.errno == errno.EADDRINUSE and (holder := _holder(port.number)):
-        says = f"{port.host}:{port.number} is held by {_named(holder)}"
-        do = "end that"
+def _report_bind_error(port: _Port, error: OSError) -> CheckResult:
+    message = f"can't bind {port.host}:{port.number}: {error.strerror or error}"
+    action = "Free the port"
+    if error.errno == errno.EADDRINUSE and (holder := _find_listener(port.number)):
+        message = f"{port.host}:{port.number} is in use by {_describe_process(holder)}"
+        action = "Stop that process"
     elif error.errno == errno.EACCES:
-        do = f"allow it (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
-    fix = f"{port.instead}{do}, or set `{port.key}` to another one"
-    return Check(name=port.name, state=port.state, says=says, fix=fix)
+        action = f"Allow unprivileged binding (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
+    fix = f"{port.consequence}{action}, or set `{port.key}` to another port."
+    return CheckResult(name=port.name, state=port.state, message=message, fix=fix)
 
 
-def _holder(port: int) -> psutil.Process | None:
-    """Who listens there, as far as this user may know."""
+def _find_listener(port: int) -> psutil.Process | None:
+    """Return the process that listens on a port, if this user can see it."""
     with suppress(psutil.Error):
         for each in psutil.net_connections("tcp"):
             if each.status == psutil.CONN_LISTEN and each.laddr and each.laddr.port == port and each.pid:
@@ -92,13 +97,13 @@ def _holder(port: int) -> psutil.Process | None:
     return None
 
 
-def _named(process: psutil.Process) -> str:
+def _describe_process(process: psutil.Process) -> str:
     with suppress(psutil.Error):
         return f"{process.name()} (process {process.pid})"
     return f"process {process.pid}"
 
 
-def _gateway_pid(machine: Machine) -> int | None:
+def _gateway_pid(machine: CheckContext) -> int | None:
     try:
         return int(json.loads((machine.settings.data_dir / "gateway" / "process.json").read_text())["pid"])
     except (OSError, ValueError, KeyError, TypeError):

@@ -1,4 +1,4 @@
-"""What one look at the machine says."""
+"""Input and result types of the `doctor` checks."""
 
 import time
 from collections.abc import Callable, Mapping
@@ -8,22 +8,22 @@ from typing import Literal
 from iarnet.config.settings import Settings
 from iarnet.models.base import Value
 
-State = Literal["ok", "warn", "fail"]
-WAIT_S = 5.0
+CheckState = Literal["ok", "warn", "fail"]
+CHECK_TIMEOUT_S = 5.0
 
 
-class Check(Value):
-    """`fix` says what to do when it is not `ok`."""
+class CheckResult(Value):
+    """Result of one check. `fix` says what to do if `state` is not `ok`."""
 
     name: str
-    state: State
-    says: str
+    state: CheckState
+    message: str
     fix: str = ""
 
 
 @dataclass(frozen=True)
-class Machine:
-    """`running`: a node answers on the address of this configuration, so its ports are taken rightly."""
+class CheckContext:
+    """Input of the checks. `running` is true if a node responds at the configured address and so holds its ports."""
 
     settings: Settings
     environ: Mapping[str, str]

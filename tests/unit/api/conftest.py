@@ -1,4 +1,4 @@
-"""A whole API on a real store, with nothing behind its Temporal address."""
+"""Fixtures for the full API on a real store, with an unreachable Temporal address."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -12,31 +12,33 @@ from temporalio.client import Client
 from temporalio.contrib.pydantic import pydantic_data_converter
 
 from api.app import create_app
-from api.context import Services
+from api.context import ApiContext
 from iarnet.errors import InvalidInput, NotFound
-from iarnet.models.analysis import Analysis, Warning
-from iarnet.models.app import Event, Revision
+from iarnet.models.activity_io import BeginInput
+from iarnet.models.analysis import Analysis, AnalysisWarning
+from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import Component, Port
+from iarnet.models.deployment import ComponentProgress, DeploymentProgress
 from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec, PortBinding
-from iarnet.models.placement import Assignment, Placement, Rejection, Score
+from iarnet.models.placement import Placement, ProviderAssignment, ProviderRejection, ProviderScore
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.models.source import GitSource, Source
-from iarnet.models.workflow_io import BeginInput, ComponentProgress, Progress, ReplayReport
+from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.workflow_io import ReplayReport
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.stores import new_store
-from tests.unit.api.recording import RecordingGateway
+from tests.unit.api.recording_gateway import RecordingGateway
 
 TOKEN = "correct-horse"
 BASE = "http://127.0.0.1:8083"
 
 
-class OneProvider:
-    """The providers of a node that has one."""
+class SingleProviderRegistry:
+    """Provider registry with a single in-memory provider."""
 
     def __init__(self, provider: MemoryProvider) -> None:
         self.memory = provider
@@ -50,11 +52,11 @@ class OneProvider:
         return [self.memory]
 
 
-async def refuse(registration: ProviderRegistration) -> ProviderHealth:
+async def reject_provider(registration: ProviderRegistration) -> ProviderHealth:
     raise InvalidInput(f"can't connect {registration.type}", where="type")
 
 
-async def forget(provider_id: str) -> None:
+async def remove_unknown_provider(provider_id: str) -> None:
     raise NotFound(f"there is no provider {provider_id!r}")
 
 
@@ -63,28 +65,28 @@ async def replay(workflow_id: str, run_id: str | None) -> ReplayReport:
 
 
 async def analyze(git: GitSource) -> Analysis:
-    """Every repository is the shop's."""
+    """Return the shop's analysis for any repository."""
     return Analysis(tree=TREE, components=(WEB, DB), edges=EDGES)
 
 
 @pytest.fixture
-async def services(tmp_path: Path) -> AsyncIterator[Services]:
+async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
     def clock() -> datetime:
         return datetime.now(UTC)
 
     store = await new_store(tmp_path / "store.db", clock)
-    yield Services(
+    yield ApiContext(
         store=store,
         temporal=await Client.connect("127.0.0.1:1", lazy=True, data_converter=pydantic_data_converter),
-        providers=OneProvider(MemoryProvider()),
-        secrets=SealedSecrets(MemoryRows(), b"k" * 32),
+        providers=SingleProviderRegistry(MemoryProvider()),
+        secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
         token=TOKEN,
         node="here",
         owner="here-1",
         namespace="iarnet",
         clock=clock,
-        add_provider=refuse,
-        remove_provider=forget,
+        add_provider=reject_provider,
+        remove_provider=remove_unknown_provider,
         replay=replay,
         analyze=analyze,
         gateway=RecordingGateway(store),
@@ -95,42 +97,42 @@ async def services(tmp_path: Path) -> AsyncIterator[Services]:
 
 
 @pytest.fixture(scope="session")
-def built() -> list[FastAPI]:
-    """FastAPI works out the routes of an app when one is asked for, in a quarter of a second: one app serves all."""
+def app_cache() -> list[FastAPI]:
+    """Cache the app for the session, because FastAPI takes 0.25 s to build its routes."""
     return []
 
 
 @pytest.fixture
-def app(built: list[FastAPI], services: Services) -> FastAPI:
-    if not built:
-        built.append(create_app(services))
-    built[0].state.services = services
-    return built[0]
+def app(app_cache: list[FastAPI], api_context: ApiContext) -> FastAPI:
+    if not app_cache:
+        app_cache.append(create_app(api_context))
+    app_cache[0].state.context = api_context
+    return app_cache[0]
 
 
 @pytest.fixture
 async def client(app: FastAPI) -> AsyncIterator[httpx.AsyncClient]:
-    """Holds the token."""
+    """Return a client that sends the token."""
     headers = {"Authorization": f"Bearer {TOKEN}"}
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE, headers=headers) as found:
         yield found
 
 
 @pytest.fixture
-async def stranger(app: FastAPI) -> AsyncIterator[httpx.AsyncClient]:
+async def anonymous_client(app: FastAPI) -> AsyncIterator[httpx.AsyncClient]:
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE) as found:
         yield found
 
 
 @pytest.fixture
-async def broken(services: Services) -> AsyncIterator[httpx.AsyncClient]:
-    """An API whose store was closed under it: what nobody foresaw."""
+async def broken_client(api_context: ApiContext) -> AsyncIterator[httpx.AsyncClient]:
+    """Return a client whose API raises an unexpected error on any store access."""
 
-    class Nothing:
+    class BrokenStore:
         def __getattr__(self, name: str) -> object:
             raise KeyError(name)
 
-    app = create_app(replace(services, store=Nothing()))  # type: ignore[arg-type]
+    app = create_app(replace(api_context, store=BrokenStore()))  # type: ignore[arg-type]
     headers = {"Authorization": f"Bearer {TOKEN}"}
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url=BASE, headers=headers) as found:
         yield found
@@ -152,42 +154,46 @@ EDGES = (Edge.model_validate({"from": "web", "to": "db", "type": "database"}),)
 
 
 @pytest.fixture
-async def shop(services: Services) -> Services:
-    """An app of two components that was deployed: `web` runs and is published, `db` has ended."""
-    store, now = services.store, services.clock()
+async def shop(api_context: ApiContext) -> ApiContext:
+    """Deploy an app with two components: `web` is running and published, `db` has exited."""
+    store, now = api_context.store, api_context.clock()
     await store.apps.create("shop", GIT, "Web Shop")
-    begun = await store.facts.begin(BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1"))
-    await store.facts.save_source(Source(app="shop", git=GIT, commit=COMMIT, tree=TREE, fetched_at=now))
-    warning = Warning(code="guess", message="a guess", file="Procfile", line=2)
+    deployment = await store.deployments.begin(
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1")
+    )
+    await store.revisions.save_source(SourceSnapshot(app="shop", git=GIT, commit=COMMIT, tree=TREE, fetched_at=now))
+    warning = AnalysisWarning(code="guess", message="a guess", file="Procfile", line=2)
     analysis = Analysis(tree=TREE, components=(WEB, DB), edges=EDGES, warnings=(warning,))
-    await store.facts.save_analysis("shop", analysis)
+    await store.revisions.save_analysis("shop", analysis)
     for number in (1, 2):
         revision = Revision(
             app="shop", number=number, commit=COMMIT, tree=TREE, components=(WEB, DB), edges=EDGES, created_at=now
         )
-        await store.facts.save_revision(revision)
-    rejection = Rejection(provider_id="far", filter="room", reason="too little memory")
-    score = Score(provider_id="memory", total=0.5, parts={"fit": 0.5})
-    chosen = Assignment(component="web", provider_id="memory", scores=(score,), rejections=(rejection,))
+        await store.revisions.save(revision)
+    rejection = ProviderRejection(provider_id="far", filter="room", reason="too little memory")
+    score = ProviderScore(provider_id="memory", total=0.5, parts={"fit": 0.5})
+    chosen = ProviderAssignment(component="web", provider_id="memory", scores=(score,), rejections=(rejection,))
     plan = Plan(app="shop", revision=2, cause="deploy", placement=Placement(assignments=(chosen,)))
-    await store.facts.save_plan(begun.id, plan)
-    await _run(services, "web", begun.epoch, PortBinding(port=80, host_port=32768))
-    await _run(services, "db", begun.epoch, PortBinding(port=5432))
-    memory = services.providers.get("memory")
+    await store.deployments.save_plan(deployment.id, plan)
+    await _start_instance(api_context, "web", deployment.epoch, PortBinding(port=80, host_port=32768))
+    await _start_instance(api_context, "db", deployment.epoch, PortBinding(port=5432))
+    memory = api_context.providers.get("memory")
     assert isinstance(memory, MemoryProvider)
-    memory.end("iarnet-shop-db-r2-0", exit_code=1)
-    await store.instances.record(next(i for i in await memory.instances("here") if i.component == "db"))
-    told = (ComponentProgress(component="web", phase="healthy"), ComponentProgress(component="db", phase="healthy"))
-    progress = Progress(app="shop", deployment_id=begun.id, revision=2, status="succeeded", components=told)
-    await store.facts.finish(begun.id, "succeeded", progress, None)
-    await store.apps.set_running("shop", 2, COMMIT, begun.epoch)
-    await store.facts.save_build_log("shop", "web", "shop-web:1", ("step 1", "step 2"))
-    await store.facts.add_event(Event(time=now, app="shop", kind="deployed", message="revision 2 runs"))
-    await _offer(services)
-    return services
+    memory.exit_instance("iarnet-shop-db-r2-0", exit_code=1)
+    await store.instances.record(next(i for i in await memory.list_instances("here") if i.component == "db"))
+    phases = (ComponentProgress(component="web", phase="healthy"), ComponentProgress(component="db", phase="healthy"))
+    progress = DeploymentProgress(
+        app="shop", deployment_id=deployment.id, revision=2, status="succeeded", components=phases
+    )
+    await store.deployments.finish(deployment.id, "succeeded", progress, None)
+    await store.apps.set_running("shop", 2, COMMIT, deployment.epoch)
+    await store.events.save_build_log("shop", "web", "shop-web:1", ("step 1", "step 2"))
+    await store.events.add(AppEvent(time=now, app="shop", kind="deployed", message="revision 2 runs"))
+    await _store_providers(api_context)
+    return api_context
 
 
-async def _run(services: Services, component: str, epoch: int, port: PortBinding) -> None:
+async def _start_instance(api_context: ApiContext, component: str, epoch: int, port: PortBinding) -> None:
     spec = InstanceSpec(
         name=f"iarnet-shop-{component}-r2-0",
         app="shop",
@@ -200,16 +206,22 @@ async def _run(services: Services, component: str, epoch: int, port: PortBinding
         image="nginx:stable",
         ports=(port,),
     )
-    await services.store.instances.intend(spec, "memory")
-    await services.store.instances.record(await services.providers.get("memory").deploy(spec))
+    await api_context.store.instances.record_intent(spec, "memory")
+    await api_context.store.instances.record(await api_context.providers.get("memory").deploy(spec))
 
 
-async def _offer(services: Services) -> None:
-    """Two providers, one of which does not answer."""
+async def _store_providers(api_context: ApiContext) -> None:
+    """Store two providers, one of which is unreachable."""
     total = Resources(cpu_millis=8000, memory_bytes=16 * GIB, storage_bytes=500 * GIB, gpu_millis=2000)
     capacity = Capacity(total=total, used=Resources(), available=total)
     for name, status in (("memory", "active"), ("far", "unreachable")):
         info = ProviderInfo(id=name, name=name.title(), type="docker", host="localhost", port=2376)
         health = ProviderHealth(reachable=status == "active")
-        state = {"info": info, "status": status, "capacity": capacity, "health": health, "seen_at": services.clock()}
-        await services.store.providers.save_state(ProviderState.model_validate(state))
+        state = {
+            "info": info,
+            "status": status,
+            "capacity": capacity,
+            "health": health,
+            "seen_at": api_context.clock(),
+        }
+        await api_context.store.providers.save_state(ProviderState.model_validate(state))

@@ -1,4 +1,4 @@
-"""What Schemathesis checks of every answer besides its own checks. Its command line loads this file."""
+"""Custom Schemathesis check. The Schemathesis CLI loads this module as a hook."""
 
 import schemathesis
 from schemathesis import Case, CheckContext, GenerationMode, Response
@@ -7,10 +7,10 @@ PARTS = ("body", "query", "path", "header")
 
 
 @schemathesis.check
-def what_fits_the_document_is_not_refused_for_its_form(ctx: CheckContext, response: Response, case: Case) -> None:
-    """It may be refused for what is there, and for what no schema can say: a name that is taken, or none."""
+def valid_request_passes_validation(ctx: CheckContext, response: Response, case: Case) -> None:
+    """A schema-valid request may be rejected for its content, such as a taken name, but not for its shape."""
     if response.status_code != 400 or case.meta is None or case.meta.generation.mode != GenerationMode.POSITIVE:
         return
-    refusal = response.json()
-    for_form = refusal["where"].split(".")[0] in PARTS and "Value error" not in refusal["detail"]
-    assert not for_form, f"the document allows it: {refusal['detail']}"
+    problem = response.json()
+    is_schema_error = problem["where"].split(".")[0] in PARTS and "Value error" not in problem["detail"]
+    assert not is_schema_error, f"the schema allows this request: {problem['detail']}"

@@ -1,4 +1,4 @@
-"""Domains: what is refused leaves nothing behind, what is accepted says how far it is."""
+"""Domain API: rejected writes leave no trace, and accepted domains report their state."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -9,11 +9,11 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-from api.context import Services
+from api.context import ApiContext
 from iarnet.errors import GatewayRefused, GatewayUnavailable
 from iarnet.models.domains import Certificate, Domain
-from tests.signing import Signer
-from tests.unit.api.recording import RecordingGateway
+from tests.certificate_signer import Signer
+from tests.unit.api.recording_gateway import RecordingGateway
 
 V1 = "/api/v1/communication/domains"
 SIGNER = Signer()
@@ -25,23 +25,23 @@ def body(**changed: Any) -> dict[str, Any]:
     return {"host": HOST, "app": "shop", "component": "web", "certificate": "none"} | changed
 
 
-def given(*hosts: str, **values: int) -> dict[str, Any]:
+def uploaded_certificate(*hosts: str, **values: int) -> dict[str, Any]:
     chain, key = SIGNER.sign(*(hosts or (HOST,)), **values)
     return {"certificate": "uploaded", "chain": chain, "key": key}
 
 
-async def refused(answer: httpx.Response, status: int, code: str) -> dict[str, Any]:
-    problem: dict[str, Any] = answer.json()
-    assert (answer.status_code, problem["code"]) == (status, code), answer.text
+async def assert_problem(response: httpx.Response, status: int, code: str) -> dict[str, Any]:
+    problem: dict[str, Any] = response.json()
+    assert (response.status_code, problem["code"]) == (status, code), response.text
     assert problem["detail"]
     assert problem["hint"]
     return problem
 
 
 @pytest.mark.parametrize("base", [V1, "/communication/domains"])
-async def test_a_domain_comes_changes_and_goes(client: httpx.AsyncClient, shop: Services, base: str) -> None:
-    made = await client.post(base, json=body(host="Shop.Example.org."))
-    assert made.status_code == 201, made.text
+async def test_adds_updates_and_removes_domain(client: httpx.AsyncClient, shop: ApiContext, base: str) -> None:
+    created = await client.post(base, json=body(host="Shop.Example.org."))
+    assert created.status_code == 201, created.text
     expected = {
         "host": HOST,
         "app": "shop",
@@ -52,13 +52,13 @@ async def test_a_domain_comes_changes_and_goes(client: httpx.AsyncClient, shop: 
     }
     expected |= {"redirect_to": None, "url": "http://shop.example.org", "state": "ready", "problem": ""}
     expected |= {"warning": "", "issuer": "", "not_before": None, "not_after": None}
-    assert made.json() == expected
+    assert created.json() == expected
     assert (await client.get(base, params={"app": "shop"})).json() == {"domains": [expected]}
     changed = await client.put(f"{base}/{HOST}", json={k: v for k, v in body(allow_http=True).items() if k != "host"})
     assert (changed.status_code, changed.json()) == (200, expected | {"allow_http": True})
     assert (await client.delete(f"{base}/{HOST}")).status_code == 204
     assert await shop.store.domains.list() == []
-    await refused(await client.delete(f"{base}/{HOST}"), 404, "NotFound")
+    await assert_problem(await client.delete(f"{base}/{HOST}"), 404, "NotFound")
 
 
 @pytest.mark.parametrize(
@@ -81,67 +81,69 @@ async def test_a_domain_comes_changes_and_goes(client: httpx.AsyncClient, shop: 
         ({"host": "*.example.org", "redirect_to": "a.example.org"}, 400, "InvalidInput", "redirect_to"),
     ],
 )
-async def test_a_refusal_leaves_nothing(
-    client: httpx.AsyncClient, shop: Services, changed: dict[str, Any], status: int, code: str, where: str
+async def test_rejects_invalid_domain_without_writing(
+    client: httpx.AsyncClient, shop: ApiContext, changed: dict[str, Any], status: int, code: str, where: str
 ) -> None:
-    problem = await refused(await client.post(V1, json=body(**changed)), status, code)
+    problem = await assert_problem(await client.post(V1, json=body(**changed)), status, code)
     assert where in problem["where"]
     assert await shop.store.domains.list() == []
     assert await shop.secrets.names("tls") == []
 
 
 @pytest.mark.parametrize(
-    ("pair", "says"),
+    ("pair", "expected"),
     [
-        (lambda: given("www.example.org"), "www.example.org"),
-        (lambda: given(days=-1), "expired"),
-        (lambda: given(begins_in_days=1), "not yet"),
-        (lambda: given() | {"key": SIGNER.sign(HOST)[1]}, "does not belong"),
+        (lambda: uploaded_certificate("www.example.org"), "www.example.org"),
+        (lambda: uploaded_certificate(days=-1), "expired"),
+        (lambda: uploaded_certificate(begins_in_days=1), "not valid until"),
+        (lambda: uploaded_certificate() | {"key": SIGNER.sign(HOST)[1]}, "does not match"),
     ],
 )
-async def test_a_certificate_that_does_not_match_is_refused(
-    client: httpx.AsyncClient, shop: Services, pair: Callable[[], dict[str, Any]], says: str
+async def test_rejects_invalid_certificate(
+    client: httpx.AsyncClient, shop: ApiContext, pair: Callable[[], dict[str, Any]], expected: str
 ) -> None:
-    problem = await refused(await client.post(V1, json=body(**pair())), 422, "InvalidCertificate")
-    assert says in problem["detail"]
+    problem = await assert_problem(await client.post(V1, json=body(**pair())), 422, "InvalidCertificate")
+    assert expected in problem["detail"]
     assert await shop.store.domains.list() == []
     assert await shop.secrets.names("tls") == []
 
 
-async def test_nobody_is_sent_in_circles(client: httpx.AsyncClient) -> None:
+async def test_rejects_redirect_loop(client: httpx.AsyncClient) -> None:
     for host, to in (("a.example.org", "b.example.org"), ("b.example.org", "c.example.org")):
         assert (await client.post(V1, json=body(host=host, redirect_to=to))).status_code == 201
     again = await client.post(V1, json=body(host="c.example.org", redirect_to="a.example.org"))
-    assert "would lead to itself" in (await refused(again, 400, "InvalidInput"))["detail"]
+    assert "redirect loop" in (await assert_problem(again, 400, "InvalidInput"))["detail"]
 
 
-async def test_two_apps_can_not_have_one_name(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_rejects_duplicate_domain(client: httpx.AsyncClient, shop: ApiContext) -> None:
     assert (await client.post(V1, json=body())).status_code == 201
-    problem = await refused(await client.post(V1, json=body()), 409, "AlreadyExists")
-    assert "web of shop" in problem["detail"]
+    problem = await assert_problem(await client.post(V1, json=body()), 409, "AlreadyExists")
+    assert "already routes to shop/web" in problem["detail"]
     assert f"iarnet domains rm {HOST}" in problem["hint"]
 
 
-async def test_what_the_gateway_refuses_is_taken_back(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_rolls_back_write_that_gateway_rejects(client: httpx.AsyncClient, shop: ApiContext) -> None:
     assert isinstance(shop.gateway, RecordingGateway)
     assert (await client.post(V1, json=body())).status_code == 201
-    shop.gateway.down = GatewayRefused("the port is held", where="gateway.http_port", hint="set another")
-    await refused(
-        await client.post(V1, json=body(host="b.example.org", **given("b.example.org"))), 422, "GatewayRefused"
+    shop.gateway.outage = GatewayRefused("the port is held", where="gateway.http_port", hint="set another")
+    await assert_problem(
+        await client.post(V1, json=body(host="b.example.org", **uploaded_certificate("b.example.org"))),
+        422,
+        "GatewayRefused",
     )
     changed = {k: v for k, v in body(allow_http=True).items() if k != "host"}
-    await refused(await client.put(f"{V1}/{HOST}", json=changed), 422, "GatewayRefused")
-    await refused(await client.delete(f"{V1}/{HOST}"), 422, "GatewayRefused")
+    await assert_problem(await client.put(f"{V1}/{HOST}", json=changed), 422, "GatewayRefused")
+    await assert_problem(await client.delete(f"{V1}/{HOST}"), 422, "GatewayRefused")
     assert await shop.store.domains.list() == [
         Domain(host=HOST, app="shop", component="web", port=80, certificate="none")
     ]
     assert await shop.secrets.names("tls") == []
 
 
-async def test_without_a_gateway_there_are_no_names(app: FastAPI, client: httpx.AsyncClient, shop: Services) -> None:
-    app.state.services = replace(shop, gateway=None)
+async def test_domains_require_gateway(app: FastAPI, client: httpx.AsyncClient, shop: ApiContext) -> None:
+    app.state.context = replace(shop, gateway=None)
     assert (await client.get(V1)).json() == {"domains": []}
-    await refused(await client.post(V1, json=body()), 503, "PrerequisiteMissing")
+    await assert_problem(await client.post(V1, json=body()), 503, "PrerequisiteMissing")
 
 
 @pytest.mark.parametrize(
@@ -152,16 +154,16 @@ async def test_without_a_gateway_there_are_no_names(app: FastAPI, client: httpx.
         ({}, 90, {}, "ready", "", ""),
         ({"problem": "no answer"}, 20, {}, "ready", "", "no answer"),
         ({"problem": "no answer"}, -1, {}, "failed", "no answer", ""),
-        ({"certificate": "uploaded"}, 10, {}, "ready", "", "give a new one"),
-        ({"certificate": "uploaded"}, -1, {}, "failed", "ended at", ""),
+        ({"certificate": "uploaded"}, 10, {}, "ready", "", "Upload a new one"),
+        ({"certificate": "uploaded"}, -1, {}, "failed", "expired at", ""),
         ({}, 90, {443: "it is held"}, "failed", "it is held", ""),
         ({"certificate": "none"}, None, {443: "it is held"}, "ready", "", ""),
         ({"certificate": "none"}, None, {80: "it is held"}, "failed", "it is held", ""),
     ],
 )
-async def test_a_listing_says_how_far_it_is(
+async def test_listing_reports_state_problem_and_warning(
     client: httpx.AsyncClient,
-    shop: Services,
+    shop: ApiContext,
     domain: dict[str, Any],
     days: int | None,
     closed: dict[int, str],
@@ -170,7 +172,7 @@ async def test_a_listing_says_how_far_it_is(
     warning: str,
 ) -> None:
     assert isinstance(shop.gateway, RecordingGateway)
-    shop.gateway.unopened_ports = closed
+    shop.gateway.errors_by_port = closed
     await shop.store.domains.put(Domain(**{"host": HOST, "app": "shop", "component": "web"} | domain))
     if days is not None:
         end = datetime.now(UTC) + timedelta(days=days)
@@ -183,9 +185,9 @@ async def test_a_listing_says_how_far_it_is(
     assert (bool(found["problem"]), bool(found["warning"])) == (bool(problem), bool(warning))
 
 
-@pytest.mark.parametrize(("why", "state"), [("", "waiting"), ("its certificate can't be used: x", "failed")])
-async def test_a_name_is_ready_when_the_gateway_uses_its_certificate(
-    client: httpx.AsyncClient, shop: Services, why: str, state: str
+@pytest.mark.parametrize(("why", "state"), [("", "waiting"), ("its certificate is unusable: x", "failed")])
+async def test_domain_is_ready_once_gateway_loads_certificate(
+    client: httpx.AsyncClient, shop: ApiContext, why: str, state: str
 ) -> None:
     assert isinstance(shop.gateway, RecordingGateway)
     await shop.store.domains.put(Domain(host=HOST, app="shop", component="web"))
@@ -193,24 +195,24 @@ async def test_a_name_is_ready_when_the_gateway_uses_its_certificate(
     await shop.store.domains.put_certificate(
         Certificate(host=HOST, chain="", key="", not_before=end, not_after=end, issuer="CN=x")
     )
-    shop.gateway.unused = {HOST: why}
+    shop.gateway.errors_by_domain = {HOST: why}
     found = (await client.get(V1)).json()["domains"][0]
     assert (found["state"], found["problem"]) == (state, why)
-    shop.gateway.unused = {}
+    shop.gateway.errors_by_domain = {}
     assert (await client.get(V1)).json()["domains"][0]["state"] == "ready"
 
 
-async def test_a_name_without_a_certificate_can_be_refused_too(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_http_only_domain_reports_gateway_rejection(client: httpx.AsyncClient, shop: ApiContext) -> None:
     assert isinstance(shop.gateway, RecordingGateway)
     await shop.store.domains.put(Domain(host=HOST, app="shop", component="web", certificate="none"))
-    shop.gateway.unused = {HOST: "its routes are refused"}
+    shop.gateway.errors_by_domain = {HOST: "its routes are refused"}
     found = (await client.get(V1)).json()["domains"][0]
     assert (found["state"], found["problem"]) == ("failed", "its routes are refused")
 
 
-async def test_without_an_envoy_no_name_is_ready(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_domains_fail_when_gateway_is_unavailable(client: httpx.AsyncClient, shop: ApiContext) -> None:
     assert isinstance(shop.gateway, RecordingGateway)
     await shop.store.domains.put(Domain(host=HOST, app="shop", component="web", certificate="none"))
-    shop.gateway.down = GatewayUnavailable("there is no Envoy")
+    shop.gateway.outage = GatewayUnavailable("there is no Envoy")
     found = (await client.get(V1)).json()["domains"][0]
     assert (found["state"], found["problem"]) == ("failed", "there is no Envoy")

@@ -4,7 +4,7 @@ from typing import Any
 import pytest
 from fastapi import FastAPI
 
-DOCUMENTED = {
+COMPAT_ROUTES = {
     "/resource/capacity": {"get"},
     "/resource/providers": {"get", "post"},
     "/application/apps": {"get", "post"},
@@ -20,7 +20,7 @@ DOCUMENTED = {
     "/api/health": {"get"},
     "/metrics": {"get"},
 }
-VERBS = ("deploy", "stop", "start", "retry", "fork", "rollback", "scale", "restart", "cancel")
+VERBS = ("deploy", "stop", "start", "retry", "rollback", "scale", "restart", "cancel")
 STARTING = {f"/api/v1/apps/{{app}}/{verb}" for verb in VERBS} | {"/application/apps/{app}/deploy-components"}
 
 
@@ -35,51 +35,49 @@ def operations(schema: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
             yield f"{method} {path}", operation
 
 
-def shows_an_example(schema: dict[str, Any], node: Any) -> bool:
-    """Somewhere in it, or in what it refers to."""
+def has_example(schema: dict[str, Any], node: Any) -> bool:
+    """Return whether a schema node, or one that it references, has an example."""
     if isinstance(node, list):
-        return any(shows_an_example(schema, part) for part in node)
+        return any(has_example(schema, part) for part in node)
     if not isinstance(node, dict):
         return False
     if "examples" in node or "example" in node:
         return True
     named = node.get("$ref", "").rpartition("/")[2]
-    return any(
-        shows_an_example(schema, part) for part in (schema["components"]["schemas"].get(named), *node.values())
-    )
+    return any(has_example(schema, part) for part in (schema["components"]["schemas"].get(named), *node.values()))
 
 
-def test_bodies_and_answers_have_examples(schema: dict[str, Any]) -> None:
+def test_bodies_and_responses_have_examples(schema: dict[str, Any]) -> None:
     parts = {
-        f"{name}: {part}": told["content"]["application/json"]
+        f"{name}: {part}": definition["content"]["application/json"]
         for name, operation in operations(schema)
-        for part, told in (("body", operation.get("requestBody", {})), *operation["responses"].items())
-        if "application/json" in told.get("content", {})
+        for part, definition in (("body", operation.get("requestBody", {})), *operation["responses"].items())
+        if "application/json" in definition.get("content", {})
     }
     assert len(parts) > 80
-    assert [name for name, part in parts.items() if not shows_an_example(schema, part)] == []
+    assert [name for name, part in parts.items() if not has_example(schema, part)] == []
 
 
-def test_the_documented_routes_are_there_as_written(schema: dict[str, Any]) -> None:
-    for path, methods in DOCUMENTED.items():
+def test_compat_routes_exist(schema: dict[str, Any]) -> None:
+    for path, methods in COMPAT_ROUTES.items():
         assert set(schema["paths"][path]) == methods
 
 
-def test_what_is_documented_of_communication_is_under_version_1_too(schema: dict[str, Any]) -> None:
-    paths = [path for path in DOCUMENTED if path.startswith("/communication")]
+def test_compat_communication_routes_mirror_v1(schema: dict[str, Any]) -> None:
+    paths = [path for path in COMPAT_ROUTES if path.startswith("/communication")]
     for path in paths:
         versioned = schema["paths"][f"/api/v1{path}"]
-        assert set(versioned) == DOCUMENTED[path]
+        assert set(versioned) == COMPAT_ROUTES[path]
         for method, operation in versioned.items():
-            told = {key: value for key, value in operation.items() if key not in ("operationId", "tags")}
-            assert told.items() <= schema["paths"][path][method].items()
+            definition = {key: value for key, value in operation.items() if key not in ("operationId", "tags")}
+            assert definition.items() <= schema["paths"][path][method].items()
 
 
-def test_starting_something_answers_202_with_a_link(schema: dict[str, Any]) -> None:
+def test_workflow_routes_return_202_with_link(schema: dict[str, Any]) -> None:
     for path in STARTING:
-        answer = schema["paths"][path]["post"]["responses"]["202"]
-        assert answer["content"]["application/json"]["schema"]["$ref"].endswith("/Accepted")
-    assert set(schema["components"]["schemas"]["Accepted"]["properties"]) == {
+        response = schema["paths"][path]["post"]["responses"]["202"]
+        assert response["content"]["application/json"]["schema"]["$ref"].endswith("/RunAccepted")
+    assert set(schema["components"]["schemas"]["RunAccepted"]["properties"]) == {
         "workflow_id",
         "run_id",
         "url",
@@ -96,35 +94,35 @@ def test_each_operation_is_named_described_and_tagged(schema: dict[str, Any]) ->
         assert set(operation["tags"]) <= tags, where
 
 
-def test_each_operation_documents_its_refusals_as_problems(schema: dict[str, Any]) -> None:
+def test_error_responses_are_problem_documents(schema: dict[str, Any]) -> None:
     for where, operation in operations(schema):
         if where == "get /api/health":
             continue
-        for status, answer in operation["responses"].items():
+        for status, response in operation["responses"].items():
             if int(status) >= 400:
-                assert list(answer["content"]) == ["application/problem+json"], where
+                assert list(response["content"]) == ["application/problem+json"], where
         assert {"400", "401", "403", "413", "500"} <= set(operation["responses"]), where
 
 
-def test_each_success_has_a_shape(schema: dict[str, Any]) -> None:
+def test_success_responses_have_schema(schema: dict[str, Any]) -> None:
     for where, operation in operations(schema):
         good = [(s, a) for s, a in operation["responses"].items() if s.startswith("2")]
         assert good, where
-        for status, answer in good:
+        for status, response in good:
             if status != "204":
-                assert answer["content"], where
+                assert response["content"], where
                 assert all(
-                    content.get("schema") or content["itemSchema"] for content in answer["content"].values()
+                    content.get("schema") or content["itemSchema"] for content in response["content"].values()
                 ), where
 
 
-def test_every_reference_leads_somewhere(schema: dict[str, Any]) -> None:
+def test_all_references_resolve(schema: dict[str, Any]) -> None:
     known = {f"#/components/schemas/{name}" for name in schema["components"]["schemas"]}
     assert set(_references(schema)) <= known
     assert "HTTPValidationError" not in schema["components"]["schemas"]
 
 
-def test_all_but_health_want_the_token(schema: dict[str, Any]) -> None:
+def test_only_health_needs_no_token(schema: dict[str, Any]) -> None:
     assert schema["security"] == [{"token": []}]
     opened = [where for where, operation in operations(schema) if operation.get("security") == []]
     assert opened == ["get /api/health"]

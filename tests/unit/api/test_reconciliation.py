@@ -1,4 +1,4 @@
-"""What can be said without a workflow. With one: tests/unit/cli, tests/e2e."""
+"""Reconciliation cases that need no workflow. The others are in tests/unit/cli and tests/e2e."""
 
 from typing import Any
 
@@ -10,19 +10,19 @@ PATH = "/api/v1/reconciliation"
 
 
 @pytest.mark.parametrize("how", [{"method": "GET", "params": {"provider": "far"}}, {"method": "POST"}])
-async def test_a_provider_that_does_not_answer_is_said_to(client: httpx.AsyncClient, how: dict[str, Any]) -> None:
+async def test_reports_unreachable_provider(client: httpx.AsyncClient, how: dict[str, Any]) -> None:
     body = {"json": {"provider_id": "far"}} if how["method"] == "POST" else {}
-    answer = await client.request(url=PATH, **how, **body)
-    assert answer.status_code == 200, answer.text
-    [report] = answer.json()["providers"]
-    assert (report["provider_id"], report["findings"], report["problem"]) == ("far", [], "it does not answer")
+    response = await client.request(url=PATH, **how, **body)
+    assert response.status_code == 200, response.text
+    [report] = response.json()["providers"]
+    assert (report["provider_id"], report["findings"], report["problem"]) == ("far", [], "provider is unreachable")
 
 
-async def test_one_that_there_is_not(client: httpx.AsyncClient) -> None:
-    answer = await client.get(PATH, params={"provider": "nowhere"})
-    assert (answer.status_code, answer.json()["code"]) == (404, "NotFound")
+async def test_unknown_provider_is_not_found(client: httpx.AsyncClient) -> None:
+    response = await client.get(PATH, params={"provider": "nowhere"})
+    assert (response.status_code, response.json()["code"]) == (404, "NotFound")
 
 
-async def test_without_temporal_nothing_is_said_to_be_well(client: httpx.AsyncClient) -> None:
-    answer = await client.post(PATH)
-    assert (answer.status_code, answer.json()["where"]) == (503, "temporal")
+async def test_fails_without_temporal(client: httpx.AsyncClient) -> None:
+    response = await client.post(PATH)
+    assert (response.status_code, response.json()["where"]) == (503, "temporal")

@@ -1,4 +1,4 @@
-"""A node for the command line: the real API on a real port, a real store, a real Temporal; scripted workflows."""
+"""A node for CLI tests: real API, store and Temporal, with scripted workflows."""
 
 import asyncio
 import io
@@ -20,27 +20,29 @@ from temporalio.worker import Worker
 from typer.testing import CliRunner, Result
 
 from api.app import create_app
-from api.context import Services
+from api.context import ApiContext
 from iarnet.cli.main import app as program
 from iarnet.errors import AlreadyExists, NotFound
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import Event, Revision
+from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import CircuitBreakerLimits, Component, Port
-from iarnet.models.placement import Assignment, Placement, Rejection, Score
+from iarnet.models.deployment import DeploymentProgress
+from iarnet.models.placement import Placement, ProviderAssignment, ProviderRejection, ProviderScore
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
-from iarnet.models.source import GitSource, Source
-from iarnet.models.traffic import Breaker, Endpoint, EndpointLoad, RecentTraffic, Service, ServiceTraffic
-from iarnet.models.workflow_io import BeginInput, Progress, ReplayReport
+from iarnet.models.source import GitSource, SourceSnapshot
+from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, RecentTraffic, Service, ServiceTraffic
+from iarnet.models.workflow_io import ReplayReport
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from tests.stores import new_store
-from tests.unit.api.recording import RecordingGateway
-from tests.unit.cli.scripted import WORKFLOWS
-from workers.temporal.embedded_server import find
+from tests.unit.api.recording_gateway import RecordingGateway
+from tests.unit.cli.scripted_workflows import WORKFLOWS
+from workers.temporal.embedded_server import find_temporal_binary
 
 TOKEN = "correct-horse"
 COMMIT = "c" * 40
@@ -48,8 +50,8 @@ TREE = "d" * 40
 
 
 @dataclass(frozen=True)
-class Running:
-    """`call` runs the command line against this node."""
+class RunningNode:
+    """A served node. `call` runs the CLI against it."""
 
     url: str
     data_dir: Path
@@ -60,8 +62,8 @@ class Running:
         return CliRunner().invoke(program, [*args], input=stdin, env=base | environ, catch_exceptions=False)
 
 
-class Connected:
-    """What a user connects and disconnects."""
+class FakeProviderRegistry:
+    """Provider registry that records the providers that a test adds and removes."""
 
     def __init__(self) -> None:
         self.rows: dict[str, ProviderRegistration] = {}
@@ -96,16 +98,16 @@ async def replay(workflow_id: str, run_id: str | None) -> ReplayReport:
 
 
 async def analyze(git: GitSource) -> Analysis:
-    """Every repository has one component, which is called after its branch."""
+    """Return one component, named after the requested ref."""
     return Analysis(tree=TREE, components=(Component(name=git.ref or "main", kind="web", image="nginx"),))
 
 
 @pytest.fixture(scope="session")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Running]:
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNode]:
     home = tmp_path_factory.mktemp("home")
     data_dir = home / "data"
     data_dir.mkdir()
-    # Its log lines would end up in what the command line is thought to have said.
+    # Keep the node's log lines out of the captured CLI output.
     structlog.configure(logger_factory=structlog.PrintLoggerFactory(io.StringIO()))
     started, end = threading.Event(), threading.Event()
     found: list[str] = []
@@ -115,29 +117,31 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Running]:
     (data_dir / "address").write_text(found[0])
     (data_dir / "token").touch(mode=0o600)
     (data_dir / "token").write_text(TOKEN)
-    yield Running(found[0], data_dir, home)
+    yield RunningNode(found[0], data_dir, home)
     end.set()
     thread.join(30)
     structlog.reset_defaults()
 
 
 @pytest.fixture
-def call(node: Running) -> Callable[..., Result]:
+def call(node: RunningNode) -> Callable[..., Result]:
     return node.call
 
 
 async def _serve(data_dir: Path, found: list[str], started: threading.Event, end: threading.Event) -> None:
     keys = [SearchAttributeKey.for_keyword(name) for name in ("IarnetApp", "IarnetCause", "IarnetNode")]
     store = await new_store(data_dir / "iarnet.db", lambda: datetime.now(UTC))
-    await _fill(store)
-    await _lead(store)
+    await _store_apps(store)
+    await _store_traffic(store)
     async with (
         await WorkflowEnvironment.start_local(
-            dev_server_existing_path=find(""), data_converter=pydantic_data_converter, search_attributes=keys
+            dev_server_existing_path=find_temporal_binary(""),
+            data_converter=pydantic_data_converter,
+            search_attributes=keys,
         ) as temporal,
         Worker(temporal.client, task_queue="iarnet", workflows=WORKFLOWS),
     ):
-        # Connections wait in its backlog until the server takes them.
+        # Connections queue in the backlog until the server accepts them.
         listening = socket.create_server(("127.0.0.1", 0))
         server = uvicorn.Server(uvicorn.Config(_api(temporal.client, store), log_config=None, lifespan="off"))
         serving = asyncio.create_task(server.serve(sockets=[listening]))
@@ -150,18 +154,18 @@ async def _serve(data_dir: Path, found: list[str], started: threading.Event, end
 
 
 def _api(client: Client, store: Store):
-    connected = Connected()
+    connected = FakeProviderRegistry()
     gateway = RecordingGateway(store)
-    gateway.busy = [EndpointLoad(instance="iarnet-shop-web-r1-0", connections=3, requests=2, requests_total=1234)]
+    gateway.loads = [EndpointLoad(instance="iarnet-shop-web-r1-0", connections=3, requests=2, requests_total=1234)]
     recent = RecentTraffic(over_s=50, requests_per_s=12.5, error_share=0.004, mean_s=0.0082, p95_s=0.0204)
-    gateway.full = [Breaker(service="shop/web/80/tcp", full=("requests",), refused_total=3)]
-    gateway.counted = [ServiceTraffic(app="shop", component="web", recent=recent)]
+    gateway.full = [CircuitBreakerStatus(service="shop/web/80/tcp", full=("requests",), refused_total=3)]
+    gateway.service_traffic = [ServiceTraffic(app="shop", component="web", recent=recent)]
     return create_app(
-        Services(
+        ApiContext(
             store=store,
             temporal=client,
             providers=connected,
-            secrets=SealedSecrets(MemoryRows(), b"k" * 32),
+            secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
             token=TOKEN,
             node="here",
             owner="here-1",
@@ -176,49 +180,53 @@ def _api(client: Client, store: Store):
     )
 
 
-async def _fill(store: Store) -> None:
-    """`shop` is deployed, with one component that runs; `idle` was only imported."""
+async def _store_apps(store: Store) -> None:
+    """Store two apps: `shop` is deployed with one component, and `idle` is only imported."""
     git = GitSource(url="https://example.org/shop.git")
     web = Component(name="web", kind="web", image="nginx", ports=(Port(port=80, publish="auto"),))
     for name in ("shop", "idle"):
         await store.apps.create(name, git.model_copy(update={"url": f"https://example.org/{name}.git"}))
-        source = Source(app=name, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
-        await store.facts.save_source(source)
-        await store.facts.save_analysis(name, Analysis(tree=TREE, components=(web,)))
+        source = SourceSnapshot(app=name, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
+        await store.revisions.save_source(source)
+        await store.revisions.save_analysis(name, Analysis(tree=TREE, components=(web,)))
     begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="first")
-    deployment = await store.facts.begin(begin)
-    await store.facts.save_revision(
+    deployment = await store.deployments.begin(begin)
+    await store.revisions.save(
         Revision(app="shop", number=1, commit=COMMIT, tree=TREE, components=(web,), created_at=datetime.now(UTC))
     )
-    chosen = Assignment(
+    chosen = ProviderAssignment(
         component="web",
         provider_id="memory",
-        reason="most room",
-        scores=(Score(provider_id="memory", total=0.75, parts={"fit": 0.75}),),
-        rejections=(Rejection(provider_id="far", filter="status", reason="it does not answer"),),
+        reason="most capacity",
+        scores=(ProviderScore(provider_id="memory", total=0.75, parts={"fit": 0.75}),),
+        rejections=(ProviderRejection(provider_id="far", filter="status", reason="it does not answer"),),
     )
     plan = Plan(app="shop", revision=1, cause="deploy", placement=Placement(assignments=(chosen,)))
-    await store.facts.save_plan(deployment.id, plan)
-    await store.facts.finish(deployment.id, "succeeded", Progress(app="shop", revision=1, status="succeeded"), None)
+    await store.deployments.save_plan(deployment.id, plan)
+    await store.deployments.finish(
+        deployment.id, "succeeded", DeploymentProgress(app="shop", revision=1, status="succeeded"), None
+    )
     await store.apps.set_running("shop", 1, COMMIT, deployment.epoch)
     for n in range(3):
-        await store.facts.add_event(
-            Event(time=datetime.now(UTC), app="shop", component="web", kind="started", message=f"\x1b[31mattempt {n}")
+        await store.events.add(
+            AppEvent(
+                time=datetime.now(UTC), app="shop", component="web", kind="started", message=f"\x1b[31mattempt {n}"
+            )
         )
-    await store.facts.save_build_log("shop", "web", "nginx", ("step 1", "step 2"))
+    await store.events.save_build_log("shop", "web", "nginx", ("step 1", "step 2"))
     info = ProviderInfo(id="memory", name="Memory", type="memory")
-    room = Resources(cpu_millis=1500, memory_bytes=2 * GIB)
+    resources = Resources(cpu_millis=1500, memory_bytes=2 * GIB)
     state = ProviderState(
         info=info,
         status="active",
-        capacity=Capacity(total=room, used=Resources(), available=room),
+        capacity=Capacity(total=resources, used=Resources(), available=resources),
         health=ProviderHealth(reachable=True),
         seen_at=datetime.now(UTC),
     )
     await store.providers.save_state(state)
 
 
-async def _lead(store: Store) -> None:
+async def _store_traffic(store: Store) -> None:
     place = {"app": "shop", "component": "web", "provider_id": "memory"}
     web = Service(
         port=80,
@@ -228,7 +236,7 @@ async def _lead(store: Store) -> None:
         limits=CircuitBreakerLimits(requests=2),
         **place,
     )
-    await store.traffic.serve("shop", "memory", [web])
+    await store.traffic.set_services("shop", "memory", [web])
     instance = Endpoint(instance="iarnet-shop-web-r1-0", revision=1, address="10.210.8.3", **place)
     await store.traffic.put_endpoint(instance)
 

@@ -15,17 +15,17 @@ services:
 
 @pytest.fixture
 def repository(tmp_path):
-    folder = tmp_path / "shop"
-    folder.mkdir()
-    (folder / "compose.yaml").write_text(COMPOSE)
-    git(folder, "init", "-q", "-b", "main")
-    git(folder, "add", ".")
-    git(folder, "-c", "user.name=Ann", "-c", "user.email=ann@example.org", "commit", "-q", "-m", "first")
-    return folder
+    directory = tmp_path / "shop"
+    directory.mkdir()
+    (directory / "compose.yaml").write_text(COMPOSE)
+    git(directory, "init", "-q", "-b", "main")
+    git(directory, "add", ".")
+    git(directory, "-c", "user.name=Ann", "-c", "user.email=ann@example.org", "commit", "-q", "-m", "first")
+    return directory
 
 
-def git(folder, *words):
-    subprocess.run(["git", "-C", str(folder), *words], check=True)
+def git(directory, *words):
+    subprocess.run(["git", "-C", str(directory), *words], check=True)
 
 
 def components(result):
@@ -34,7 +34,7 @@ def components(result):
 
 
 @pytest.mark.parametrize("what", ["./empty", "./shop/none"])
-def test_nothing_to_run_and_no_folder_are_refused(call, tmp_path, monkeypatch, what):
+def test_rejects_empty_or_missing_directory(call, tmp_path, monkeypatch, what):
     (tmp_path / "empty").mkdir()
     monkeypatch.chdir(tmp_path)
     result = call("analyze", what, "--json")
@@ -42,23 +42,23 @@ def test_nothing_to_run_and_no_folder_are_refused(call, tmp_path, monkeypatch, w
     assert "Traceback" not in result.output
 
 
-def test_a_folder_in_git_is_taken_at_head_without_a_node(call, repository, tmp_path):
+def test_analyzes_git_head_without_node(call, repository, tmp_path):
     (repository / "compose.yaml").write_text(COMPOSE.replace("db:", "database:"))
-    nowhere = {"IARNET_DATA_DIR": str(tmp_path / "none")}
-    assert sorted(components(call("analyze", str(repository), "--json", **nowhere))) == ["cache", "db"]
-    changed = call("analyze", str(repository), "--json", "--work-tree", **nowhere)
+    no_node = {"IARNET_DATA_DIR": str(tmp_path / "none")}
+    assert sorted(components(call("analyze", str(repository), "--json", **no_node))) == ["cache", "db"]
+    changed = call("analyze", str(repository), "--json", "--work-tree", **no_node)
     assert changed.exit_code == 3
     (repository / "compose.yaml").write_text(COMPOSE.replace("db", "database"))
-    changed = call("analyze", str(repository), "--json", "--work-tree", **nowhere)
+    changed = call("analyze", str(repository), "--json", "--work-tree", **no_node)
     assert sorted(components(changed)) == ["cache", "database"]
 
 
-def test_a_repository_without_a_work_tree(call, repository, tmp_path):
+def test_analyzes_bare_repository(call, repository, tmp_path):
     git(tmp_path, "clone", "-q", "--bare", str(repository), "shop.git")
     assert sorted(components(call("analyze", str(tmp_path / "shop.git"), "--json"))) == ["cache", "db"]
 
 
-def test_a_folder_outside_git_and_one_inside_a_repository(call, repository, tmp_path):
+def test_analyzes_plain_directory_and_subdirectory(call, repository, tmp_path):
     plain = tmp_path / "plain"
     plain.mkdir()
     (plain / "compose.yaml").write_text(COMPOSE)
@@ -72,31 +72,31 @@ def test_a_folder_outside_git_and_one_inside_a_repository(call, repository, tmp_
     assert list(components(call("analyze", str(repository), "--subdir", "inner", "--json"))) == ["only"]
 
 
-def test_people_see_components_and_on_demand_the_reasons(call, repository):
+def test_prints_components_and_evidence(call, repository):
     shown = call("analyze", str(repository)).stdout
     assert all(word in shown for word in ("cache", "redis:7", "db", "postgres:16"))
     explained = call("analyze", str(repository), "--explain").stdout
     assert "compose.yaml:" in explained
 
 
-def test_a_name_is_an_application_and_the_hint_says_how_to_mean_the_folder(call, tmp_path, monkeypatch):
+def test_bare_name_is_an_app_with_hint_for_directory(call, tmp_path, monkeypatch):
     (tmp_path / "unknown").mkdir()
     monkeypatch.chdir(tmp_path)
     result = call("analyze", "unknown")
     assert result.exit_code == 4
-    assert "write ./unknown" in result.stderr
+    assert "use ./unknown" in result.stderr
 
 
-def test_a_repository_elsewhere_is_looked_at_by_the_node(call):
+def test_node_analyzes_remote_repository(call):
     url = "https://example.org/shop.git"
     assert list(components(call("analyze", url, "--ref", "next", "--json"))) == ["next"]
     assert "main" in call("analyze", url).stdout
     missing = call("analyze", url, "--credential", "none")
-    assert (missing.exit_code, "no secret" in missing.stderr) == (4, True)
+    assert (missing.exit_code, "Secret 'credentials/none' not found" in missing.stderr) == (4, True)
 
 
-def test_a_repository_elsewhere_is_looked_at_here_where_no_node_runs(call, repository, tmp_path):
-    nowhere = {"IARNET_DATA_DIR": str(tmp_path / "none"), "IARNET_GIT__ALLOW_FILE": "true"}
-    assert sorted(components(call("analyze", repository.as_uri(), "--json", **nowhere))) == ["cache", "db"]
-    secretive = call("analyze", repository.as_uri(), "--credential", "mine", **nowhere)
-    assert (secretive.exit_code, "no node runs here" in secretive.stderr) == (6, True)
+def test_analyzes_remote_repository_locally_without_node(call, repository, tmp_path):
+    no_node = {"IARNET_DATA_DIR": str(tmp_path / "none"), "IARNET_GIT__ALLOW_FILE": "true"}
+    assert sorted(components(call("analyze", repository.as_uri(), "--json", **no_node))) == ["cache", "db"]
+    with_credential = call("analyze", repository.as_uri(), "--credential", "mine", **no_node)
+    assert (with_credential.exit_code, "No local node is running" in with_credential.stderr) == (6, True)

@@ -10,10 +10,10 @@ import pytest
 from typer.testing import CliRunner
 
 from iarnet.cli import suggestions
-from iarnet.cli.arguments import counts, is_app, pairs, repository
-from iarnet.cli.client import Node
+from iarnet.cli.arguments import is_app_name, parse_key_values, parse_replica_counts, to_repository_url
+from iarnet.cli.client import ApiClient
 from iarnet.cli.main import _program, app
-from iarnet.cli.output import of_component
+from iarnet.cli.output import prefix_component
 from iarnet.errors import InvalidInput
 
 
@@ -21,7 +21,7 @@ def document(result):
     return json.loads(result.stdout)
 
 
-def failed(result):
+def error_json(result):
     return json.loads(result.stderr.splitlines()[-1])["error"]
 
 
@@ -49,7 +49,7 @@ def failed(result):
         (["deploy", "shop", "--name", "other"], "InvalidInput", 3),
         (["deploy", "ext::sh -c id"], "InvalidUrl", 3),
         (["import", "https://ann:hunter2@example.org/x.git"], "InvalidUrl", 3),
-        (["fork", "shop"], "InvalidInput", 3),
+        (["deploy", "shop", "--set", "web.memory=512"], "InvalidInput", 3),
         (["scale", "shop", "web=many"], "InvalidInput", 3),
         (["scale", "shop", "web"], "InvalidInput", 3),
         (["delete", "shop"], "InvalidInput", 3),
@@ -60,64 +60,65 @@ def failed(result):
         (["providers", "add", "x", "tcp://h:1", "--config-value", "ca_cert=@/not/there"], "InvalidInput", 3),
     ],
 )
-def test_a_refusal_has_a_code_and_an_exit_code_and_no_traceback(call, args, code, exit_code):
+def test_errors_have_code_and_exit_code_without_traceback(call, args, code, exit_code):
     result = call(*args, "--json", stdin="")
-    assert (failed(result)["code"], result.exit_code) == (code, exit_code)
+    assert (error_json(result)["code"], result.exit_code) == (code, exit_code)
     assert "hunter2" not in result.output
-    for_people = call(*args, stdin="")
-    assert for_people.exit_code == exit_code
-    assert f"[{code}]" in for_people.stderr
-    assert "Traceback" not in for_people.output
+    as_text = call(*args, stdin="")
+    assert as_text.exit_code == exit_code
+    assert f"[{code}]" in as_text.stderr
+    assert "Traceback" not in as_text.output
 
 
-def test_a_command_is_run_where_a_component_runs_and_ends_as_it_does(call, monkeypatch):
-    assert call("exec", "shop", "web", "ls").exit_code == 5, "it does not run"
-    refused = call("exec", "shop", "--component", "web", "ls")
-    assert (refused.exit_code, "[InvalidInput]" in refused.stderr) == (3, True)
-    asked = []
+def test_exec_passes_arguments_and_exit_code(call, monkeypatch):
+    assert call("exec", "shop", "web", "ls").exit_code == 5, "the component is not running"
+    rejected = call("exec", "shop", "--component", "web", "ls")
+    assert (rejected.exit_code, "[InvalidInput]" in rejected.stderr) == (3, True)
+    request = []
 
     def post(_node, *path, body, **_):
-        asked.append((path[-2:], body["command"]))
+        request.append((path[-2:], body["command"]))
         return {"exit_code": 3, "output": "no\n"}
 
-    monkeypatch.setattr(Node, "post", post)
+    monkeypatch.setattr(ApiClient, "post", post)
     ran = call("--json", "exec", "shop", "web", "echo", "-i", "--json", "--", "hello")
     assert (ran.exit_code, document(ran)) == (3, {"exit_code": 3, "output": "no\n"})
-    assert asked == [(("web", "exec"), ["echo", "-i", "--json", "--", "hello"])]
+    assert request == [(("web", "exec"), ["echo", "-i", "--json", "--", "hello"])]
     call("--json", "exec", "shop", "web", "--", "ls", "-l")
-    assert asked[-1] == (("web", "exec"), ["ls", "-l"])
+    assert request[-1] == (("web", "exec"), ["ls", "-l"])
 
 
 @pytest.mark.parametrize(
     "args", [["deploy"], ["frobnicate"], ["status", "shop", "--frob"], ["logs", "shop", "--tail", "x"]]
 )
-def test_wrong_usage_is_2(call, args):
+def test_usage_error_exits_with_2(call, args):
     assert call(*args).exit_code == 2
 
 
 @pytest.mark.parametrize(
-    ("word", "here"),
+    ("word", "suggestion"),
     [
         ("ls", "`iarnet apps`"),
+        ("fork", "`iarnet retry APP --set KEY=VALUE`"),
         ("destroy", "`iarnet delete APP`"),
         ("run", "`iarnet deploy URL` or `iarnet exec APP COMPONENT COMMAND`"),
     ],
 )
-def test_words_of_other_tools_lead_to_the_command_that_does_it(call, word, here):
+def test_suggests_equivalent_of_foreign_command(call, word, suggestion):
     result = call(word, "shop")
-    assert (result.exit_code, f"No such command '{word}'. Here that is {here}." in result.stderr) == (2, True)
+    assert (result.exit_code, f"No such command '{word}'. Use {suggestion} instead." in result.stderr) == (2, True)
     assert "Did you mean 'deploy'" in call("deplyo").stderr
 
 
-def test_what_the_words_of_other_tools_lead_to_is_there(call):
-    for usage, words in suggestions._WORDS:
+def test_suggested_commands_exist(call):
+    for usage, words in suggestions._SYNONYMS:
         command, *rest = usage.split()
         assert command in _program.commands
         assert all(word in call(command, "--help").stdout for word in rest if word.startswith("--"))
         assert not set(words.split()) & set(_program.commands)
 
 
-def test_without_a_command_or_a_name_all_are_listed(call):
+def test_groups_default_to_ls(call):
     for group in ("apps", "secrets", "providers", "routes", "domains"):
         assert call(group).output == call(group, "ls").output, group
     assert call("status").stdout == call("apps").stdout
@@ -126,43 +127,43 @@ def test_without_a_command_or_a_name_all_are_listed(call):
 
 
 @pytest.mark.parametrize(("typed", "offered"), [("secrets", "set"), ("routes", "add"), ("ps", "")])
-def test_a_shell_completes_the_commands_of_a_group(monkeypatch, typed, offered):
-    asked = {"_IARNET_COMPLETE": "complete_bash", "COMP_WORDS": f"iarnet {typed} ", "COMP_CWORD": "2"}
-    for name, value in asked.items():
+def test_shell_completes_subcommands(monkeypatch, typed, offered):
+    request = {"_IARNET_COMPLETE": "complete_bash", "COMP_WORDS": f"iarnet {typed} ", "COMP_CWORD": "2"}
+    for name, value in request.items():
         monkeypatch.setenv(name, value)
-    told = CliRunner().invoke(app, [], prog_name="iarnet")
-    assert told.exit_code == 0, told.output
-    assert offered in told.stdout
+    result = CliRunner().invoke(app, [], prog_name="iarnet")
+    assert result.exit_code == 0, result.output
+    assert offered in result.stdout
 
 
-def test_no_node_a_dead_node_and_what_is_no_node(node, tmp_path, free_port):
+def test_reports_missing_dead_and_invalid_server(node, tmp_path, free_port):
     nowhere = node.call("status", "shop", "--data-dir", str(tmp_path))
     assert (nowhere.exit_code, "iarnet up" in nowhere.stderr) == (6, True)
     dead = node.call("status", "shop", "--server", f"http://127.0.0.1:{free_port}", "--token", "t")
-    assert (dead.exit_code, "does not answer" in dead.stderr) == (6, True)
+    assert (dead.exit_code, "node is unreachable" in dead.stderr) == (6, True)
     odd = node.call("status", "shop", "--server", "gopher://x", "--token", "t", "--json")
-    assert (odd.exit_code, failed(odd)["code"]) == (3, "InvalidInput")
+    assert (odd.exit_code, error_json(odd)["code"]) == (3, "InvalidInput")
     elsewhere = node.call("status", "shop", "--server", f"{node.url}/elsewhere", "--token", "correct-horse", "--json")
     assert elsewhere.exit_code in (3, 4)
 
 
-def test_the_local_token_is_never_sent_to_an_address_that_somebody_typed(node):
+def test_local_token_is_not_sent_to_other_server(node):
     result = node.call("status", "shop", "--server", "http://localhost:1", "--json")
-    assert (result.exit_code, failed(result)["code"]) == (3, "Unauthorized")
+    assert (result.exit_code, error_json(result)["code"]) == (3, "Unauthorized")
     assert node.call("status", "shop", "--server", node.url).exit_code == 0
 
 
-def test_a_token_that_others_can_read_or_that_is_wrong_is_refused(node, tmp_path):
+def test_rejects_world_readable_or_wrong_token(node, tmp_path):
     (tmp_path / "address").write_text(node.url)
     (tmp_path / "token").write_text("correct-horse")
     (tmp_path / "token").chmod(0o644)
     loose = node.call("status", "shop", "--data-dir", str(tmp_path))
     assert (loose.exit_code, "chmod 600" in loose.stderr) == (3, True)
     wrong = node.call("status", "shop", "--json", IARNET_TOKEN="wrong")
-    assert (wrong.exit_code, failed(wrong)["code"]) == (3, "Unauthorized")
+    assert (wrong.exit_code, error_json(wrong)["code"]) == (3, "Unauthorized")
 
 
-def test_a_config_of_some_other_program_in_this_folder_does_not_matter(node, tmp_path, monkeypatch):
+def test_ignores_unrelated_config_file(node, tmp_path, monkeypatch):
     (tmp_path / "config.yaml").write_text("theirs: 1")
     monkeypatch.chdir(tmp_path)
     assert node.call("status", "shop").exit_code == 0
@@ -170,7 +171,7 @@ def test_a_config_of_some_other_program_in_this_folder_does_not_matter(node, tmp
     assert node.call("status", "shop", "--config", "config.yaml").exit_code == 3
 
 
-def test_deploy_follows_to_the_end_and_says_where_it_runs(call):
+def test_deploy_follows_run_and_prints_addresses(call):
     assert call("secrets", "set", "shop/t", stdin="x").exit_code == 0
     result = call(
         "deploy", "shop", "--set", "web.env.X=a=b", "--secret", "web.env.T=shop/t", "-c", "web", "--no-fetch"
@@ -178,11 +179,11 @@ def test_deploy_follows_to_the_end_and_says_where_it_runs(call):
     assert result.exit_code == 0
     assert "shop: deploy succeeded in 1.5 s" in result.stdout
     assert "http://localhost:20080" in result.stdout
-    asked = json.loads(next(line for line in result.stdout.splitlines() if line.startswith("note: "))[6:])
-    assert asked["settings"] == {"web.env.X": "a=b"}
-    assert asked["secrets"] == {"web.env.T": "shop/t"}
-    assert asked["components"] == ["web"]
-    assert asked["fetch"] is False
+    request = json.loads(next(line for line in result.stdout.splitlines() if line.startswith("note: "))[6:])
+    assert request["settings"] == {"web.env.X": "a=b"}
+    assert request["secrets"] == {"web.env.T": "shop/t"}
+    assert request["components"] == ["web"]
+    assert request["fetch"] is False
 
 
 def test_deploy_json_is_one_document(call):
@@ -192,29 +193,29 @@ def test_deploy_json_is_one_document(call):
     assert found["result"]["addresses"] == {"web": "http://localhost:20080"}
 
 
-def test_deploy_of_an_address_imports_first(call):
+def test_deploy_url_imports_first(call):
     result = call("deploy", "https://example.org/brand-new.git", "--json")
     assert result.exit_code == 0
     assert document(result)["workflow_id"] == "change.brand-new"
     assert [a["name"] for a in document(call("apps", "ls", "--json"))["apps"]].count("brand-new") == 1
 
 
-def test_who_forgot_to_commit_hears_of_it(call, tmp_path):
-    folder = tmp_path / "forgetful"
-    git = ["git", "-C", str(folder), "-c", "user.name=x", "-c", "user.email=x@example.org"]
+def test_warns_about_uncommitted_changes(call, tmp_path):
+    directory = tmp_path / "forgetful"
+    git = ["git", "-C", str(directory), "-c", "user.name=x", "-c", "user.email=x@example.org"]
     for words in (["init", "-q"], ["commit", "-q", "--allow-empty", "-m", "first"]):
-        folder.mkdir(exist_ok=True)
+        directory.mkdir(exist_ok=True)
         subprocess.run([*git, *words], check=True)
-    assert "committed" not in call("import", str(folder)).stderr
-    (folder / "page.html").touch()
+    assert "committed" not in call("import", str(directory)).stderr
+    (directory / "page.html").touch()
     head = subprocess.run([*git, "rev-parse", "HEAD"], check=True, capture_output=True, text=True).stdout[:12]
     for command in ("deploy", "plan", "retry"):
-        said = call(command, "forgetful").stderr
-        assert f"1 file is changed and not committed: what runs is {head}" in said, command
+        stderr = call(command, "forgetful").stderr
+        assert f"1 file has uncommitted changes; only {head} is deployed." in stderr, command
     assert "committed" not in call("deploy", "forgetful", "--no-fetch").stderr
 
 
-def test_a_failed_deployment_is_1_with_component_hint_and_log(call):
+def test_failed_deployment_prints_component_hint_and_log(call):
     result = call("deploy", "shop", "--set", "web.env.HOW=fail")
     assert result.exit_code == 1
     assert "error: web: exited with 3  [InstanceExited]" in result.stderr
@@ -223,61 +224,62 @@ def test_a_failed_deployment_is_1_with_component_hint_and_log(call):
     assert "\x1b" not in result.output
     as_json = call("deploy", "shop", "--set", "web.env.HOW=fail", "--json")
     assert document(as_json)["progress"]["failure"]["code"] == "InstanceExited"
-    assert failed(as_json)["component"] == "web"
+    assert error_json(as_json)["component"] == "web"
 
 
 @pytest.mark.parametrize(
     ("args", "hint"),
     [
-        (["deploy", "shop", "--secret", "TOKEN=shop/mail"], "write --secret web.env.TOKEN=shop/mail"),
-        (["plan", "shop", "--set", "GREETING=good day"], "write --set 'web.env.GREETING=good day'"),
-        (["fork", "shop", "--set", "api.DEBUG=1"], "write --set api.env.DEBUG=1"),
-        (["deploy", "shop", "--set", "replicas=2"], "write --set web.replicas=2"),
-        (["deploy", "https://example.org/x.git", "--set", "DEBUG=1"], "write --set COMPONENT.env.DEBUG=1"),
-        (["deploy", "shop", "--secret", "TOKEN"], "write --secret web.env.TOKEN=name"),
-        (["scale", "shop", "web", "2"], "write web=2"),
+        (["deploy", "shop", "--secret", "TOKEN=shop/mail"], "Use `--secret web.env.TOKEN=shop/mail`."),
+        (["plan", "shop", "--set", "GREETING=good day"], "Use `--set 'web.env.GREETING=good day'`."),
+        (["retry", "shop", "--set", "api.DEBUG=1"], "Use `--set api.env.DEBUG=1`."),
+        (["deploy", "shop", "--set", "replicas=2"], "Use `--set web.replicas=2`."),
+        (["deploy", "shop", "--set", "web.memory=512"], "Use `--set web.memory=512Mi`."),
+        (["deploy", "https://example.org/x.git", "--set", "DEBUG=1"], "Use `--set COMPONENT.env.DEBUG=1`."),
+        (["deploy", "shop", "--secret", "TOKEN"], "Use --secret web.env.TOKEN=name."),
+        (["scale", "shop", "web", "2"], "Use web=2."),
     ],
 )
-def test_a_setting_without_its_component_is_written_out(call, args, hint):
-    refused = failed(call(*args, "--json"))
-    assert (refused["code"], refused["hint"]) == ("InvalidInput", hint)
+def test_malformed_override_gets_corrected_hint(call, args, hint):
+    rejected = error_json(call(*args, "--json"))
+    assert (rejected["code"], rejected["hint"]) == ("InvalidInput", hint)
 
 
-def test_a_failed_deployment_says_which_settings_are_kept(node):
-    def keep(port):
+def test_failed_deployment_lists_stored_overrides(node):
+    def store_port(port):
         headers = {"Authorization": f"Bearer {(node.data_dir / 'token').read_text()}"}
         settings = f"{node.url}/api/v1/apps/shop/settings"
         httpx.patch(settings, json={"values": {"web.port": port}}, headers=headers).raise_for_status()
 
-    told = "settings that are kept: web.port; `iarnet deploy shop --set web.port=` takes one back"
-    keep("9999")
-    assert told in node.call("deploy", "shop", "--set", "web.env.HOW=fail").stderr
-    keep(None)
-    assert "kept" not in node.call("deploy", "shop", "--set", "web.env.HOW=fail").stderr
+    expected = "Overrides still in effect: web.port. Remove one with `iarnet deploy shop --set web.port=`."
+    store_port("9999")
+    assert expected in node.call("deploy", "shop", "--set", "web.env.HOW=fail").stderr
+    store_port(None)
+    assert "Overrides still" not in node.call("deploy", "shop", "--set", "web.env.HOW=fail").stderr
 
 
-def test_detach_then_a_second_change_is_refused_then_cancelled(call):
+def test_detached_deployment_blocks_changes_until_cancelled(call):
     started = document(call("deploy", "shop", "--set", "web.env.HOW=hang", "--detach", "--json"))
     assert started["workflow_id"] == "change.shop"
     second = call("stop", "shop", "--json")
-    assert (second.exit_code, failed(second)["code"]) == (5, "ChangeInProgress")
+    assert (second.exit_code, error_json(second)["code"]) == (5, "ChangeInProgress")
     assert call("cancel", "shop").exit_code == 0
 
 
-def test_a_cancelled_deployment_is_7_for_whoever_follows_it(node):
-    follower = Program(node, "deploy", "shop", "--set", "web.env.HOW=hang")
+def test_cancelled_deployment_exits_with_7(node):
+    follower = CliProcess(node, "deploy", "shop", "--set", "web.env.HOW=hang")
     assert follower.wait_for("shop/web: starting - waiting for port 80")
     assert node.call("cancel", "shop").exit_code == 0
-    assert follower.ended() == 7
+    assert follower.wait_for_exit() == 7
 
 
-def test_ctrl_c_leaves_it_going_and_says_how_to_go_on(node):
-    follower = Program(node, "deploy", "shop", "--set", "web.env.HOW=hang")
+def test_ctrl_c_detaches_from_run(node):
+    follower = CliProcess(node, "deploy", "shop", "--set", "web.env.HOW=hang")
     assert follower.wait_for("shop/web: starting")
     follower.process.send_signal(signal.SIGINT)
-    assert follower.ended() == 130
+    assert follower.wait_for_exit() == 130
     text = "\n".join(follower.lines)
-    assert "goes on without you" in text
+    assert "continues in the background" in text
     assert "iarnet cancel shop" in text
     assert "Traceback" not in text
     assert node.call("cancel", "shop").exit_code == 0
@@ -289,35 +291,75 @@ def test_ctrl_c_leaves_it_going_and_says_how_to_go_on(node):
         (["stop", "shop"], "stop"),
         (["start", "shop"], "start"),
         (["retry", "shop"], "retry"),
-        (["fork", "shop", "--set", "web.env.A=1"], "fork"),
+        (["retry", "shop", "--set", "web.env.A=1"], "retry"),
         (["rollback", "shop", "--revision", "1"], "rollback"),
         (["scale", "shop", "web=3"], "scale"),
         (["delete", "idle", "--yes", "--delete-data"], "delete"),
     ],
 )
-def test_each_change_asks_for_what_it_says(call, args, cause):
+def test_each_command_requests_its_change(call, args, cause):
     result = call(*args, "--json")
     assert result.exit_code == 0, result.stderr
-    asked = json.loads(document(result)["result"]["notes"][0])
-    assert asked["cause"] == cause
-    assert asked.get("keep_data", True) is (cause != "delete")
+    request = json.loads(document(result)["result"]["notes"][0])
+    assert request["cause"] == cause
+    assert request.get("keep_data", True) is (cause != "delete")
 
 
-def test_restart_needs_something_that_runs(call):
+def test_retry_fetches_by_default_only_without_overrides(call):
+    def fetches(*args):
+        return json.loads(document(call("retry", "shop", *args, "--json"))["result"]["notes"][0]).get("fetch", True)
+
+    assert (fetches(), fetches("--no-fetch")) == (True, False)
+    assert (fetches("--set", "web.env.A=1"), fetches("--set", "web.env.A=1", "--fetch")) == (False, True)
+
+
+def test_retry_with_override_deploys_app_that_was_never_deployed(call):
+    assert call("import", "https://example.org/unplanned.git").exit_code == 0
+    assert call("retry", "unplanned").exit_code == 5
+    assert call("retry", "unplanned", "--set", "web.memory=64Mi").exit_code == 0
+
+
+@pytest.mark.parametrize("revision", ["r1", "1"])
+def test_revision_is_accepted_with_and_without_prefix(call, revision):
+    result = document(call("rollback", "shop", "--revision", revision, "--json"))["result"]
+    assert json.loads(result["notes"][0])["revision"] == 1
+    route = document(call("routes", "add", "shop", "web", "--path", "/r", "--to", f"web@{revision}", "--json"))
+    assert call("routes", "rm", route["id"], "--yes").exit_code == 0
+    assert route["to"][0]["revision"] == 1
+
+
+@pytest.mark.parametrize("revision", ["r0", "0", "r", "rr1", "latest"])
+def test_malformed_revision_is_usage_error(call, revision):
+    assert call("rollback", "shop", "--revision", revision).exit_code == 2
+
+
+def test_status_shows_only_tail_of_failure_log(call, monkeypatch):
+    status = document(call("status", "shop", "--json"))
+    log = [f"line {number}" for number in range(30)]
+    failure = {"code": "InstanceExited", "message": "exited", "component": "web", "hint": "", "log": log}
+    status["deployment"]["failure"] = failure
+    monkeypatch.setattr(ApiClient, "get", lambda *_, **__: status)
+
+    shown = [line for line in call("status", "shop").stdout.splitlines() if line.startswith("  | ")]
+
+    assert shown == ["  | (22 earlier lines omitted; see `iarnet logs shop`)", *(f"  | {line}" for line in log[22:])]
+
+
+def test_restart_requires_running_instance(call):
     result = call("restart", "shop", "web", "--json")
-    assert (result.exit_code, failed(result)["code"]) == (5, "Conflict")
+    assert (result.exit_code, error_json(result)["code"]) == (5, "Conflict")
 
 
-def test_import_names_the_commit(call):
+def test_import_prints_commit(call):
     result = call("import", "https://example.org/fresh.git")
-    assert "fresh is imported at eeeeeeeeeeee; deploy it with `iarnet deploy fresh`" in result.stdout
+    assert "Imported fresh at eeeeeeeeeeee. Deploy it with `iarnet deploy fresh`" in result.stdout
 
 
-def test_status_apps_plan_and_why_for_people(call):
+def test_status_apps_plan_and_why_print_text(call):
     assert "https://example.org/shop.git" in call("apps", "ls").stdout
     assert "deploy succeeded" in call("apps", "ls").stdout
     status = call("status", "shop").stdout
-    assert "last change: deploy succeeded" in status
+    assert "last deployment: deploy succeeded" in status
     assert all(word in status for word in ("shop", "web", "0/1"))
     assert all(word in status for word in ("requests", "12.5/s", "0.4%", "8.2 ms", "20 ms"))
     assert "requests" not in call("status", "idle").stdout
@@ -325,21 +367,21 @@ def test_status_apps_plan_and_why_for_people(call):
     assert "shop.1" in call("status", "shop", "--deployments").stdout
     plan = call("plan", "shop", "--set", "web.replicas=2").stdout
     assert all(word in plan for word in ("r1 -> r2", "iarnet-shop-web-r2-0", "new image", "keep", "stopped first"))
-    assert "nothing to do" in call("plan", "shop", "--set", "web.env.HOW=same").stdout
+    assert "No changes." in call("plan", "shop", "--set", "web.env.HOW=same").stdout
     why = call("why", "shop", "web").stdout
-    assert all(word in why for word in ("most room", "fit 0.750", "far", "it does not answer"))
+    assert all(word in why for word in ("most capacity", "fit 0.750", "far", "it does not answer"))
 
 
-def test_every_look_has_a_json_form(call):
-    looks = [["apps", "ls"], ["status", "shop"], ["plan", "shop"], ["why", "shop", "web"], ["providers", "ls"]]
-    looks += [["secrets", "ls"], ["version"], ["config"], ["status", "shop", "--revisions"], ["analyze", "shop"]]
-    looks += [["status", "shop", "--deployments"], ["logs", "shop", "web", "--build"], ["replay", "change.same"]]
-    for args in looks:
+def test_read_commands_support_json(call):
+    commands = [["apps", "ls"], ["status", "shop"], ["plan", "shop"], ["why", "shop", "web"], ["providers", "ls"]]
+    commands += [["secrets", "ls"], ["version"], ["config"], ["status", "shop", "--revisions"], ["analyze", "shop"]]
+    commands += [["status", "shop", "--deployments"], ["logs", "shop", "web", "--build"], ["replay", "change.same"]]
+    for args in commands:
         assert isinstance(document(call(*args, "--json")), dict), args
         assert isinstance(document(call("--json", *args)), dict), args
 
 
-def test_events_are_lines_and_steer_no_terminal(call):
+def test_events_print_json_lines_without_escape_sequences(call):
     lines = [json.loads(line) for line in call("events", "shop", "--json").stdout.splitlines()]
     assert [line["message"][-9:] for line in lines] == ["attempt 0", "attempt 1", "attempt 2"]
     assert len(call("events", "shop", "--after", str(lines[1]["id"])).stdout.splitlines()) == 1
@@ -347,10 +389,10 @@ def test_events_are_lines_and_steer_no_terminal(call):
 
 
 def test_events_are_followed(node):
-    follower = Program(node, "events", "shop", "-f", "--json")
+    follower = CliProcess(node, "events", "shop", "-f", "--json")
     assert follower.wait_for("attempt 2")
     follower.process.send_signal(signal.SIGINT)
-    assert follower.ended() == 130
+    assert follower.wait_for_exit() == 130
     assert "Traceback" not in "\n".join(follower.lines)
 
 
@@ -358,14 +400,14 @@ def test_build_log(call):
     assert call("logs", "shop", "web", "--build").stdout == "step 1\nstep 2\n"
 
 
-def test_replay_says_whether_it_differs(call):
+def test_replay_reports_divergence(call):
     assert call("replay", "change.same").exit_code == 0
     differs = call("replay", "change.other")
     assert (differs.exit_code, "activity 3 differs" in differs.stdout) == (1, True)
     assert call("replay", "same").exit_code == 0
 
 
-def test_secrets_go_in_by_standard_input_and_never_come_out(call):
+def test_secrets_are_read_from_stdin_and_never_printed(call):
     assert call("secrets", "set", "shop/api-key", stdin="hunter2\n").exit_code == 0
     listed = call("secrets", "ls")
     assert "shop/api-key" in listed.stdout
@@ -374,59 +416,59 @@ def test_secrets_go_in_by_standard_input_and_never_come_out(call):
     assert "shop/api-key" not in call("secrets", "ls").stdout
 
 
-def test_providers_come_and_go(call, tmp_path):
+def test_adds_tests_and_removes_providers(call, tmp_path):
     (tmp_path / "ca.pem").write_text("CERTIFICATE")
     add = ["providers", "add", "box", "tcp://box:2376", "--config-value", f"ca_cert=@{tmp_path}/ca.pem"]
     added = call(*add, "--secret", "client_key=keys/box", "--label", "zone=a")
-    assert (added.exit_code, "it answers in 2 ms, version 27.0" in added.stdout) == (0, True)
+    assert (added.exit_code, "reachable in 2 ms, version 27.0" in added.stdout) == (0, True)
     twice = call(*add, "--json")
-    assert (twice.exit_code, failed(twice)["code"]) == (5, "AlreadyExists")
+    assert (twice.exit_code, error_json(twice)["code"]) == (5, "AlreadyExists")
     assert "1.5" in call("providers", "ls").stdout
     assert call("providers", "rm", "box", "--yes").exit_code == 0
     assert call("providers", "test", "memory").exit_code == 0
 
 
-def test_the_environment_decides_on_colour_and_drawing(call):
+def test_environment_disables_color_and_live_output(call):
     plain = call("deploy", "shop", NO_COLOR="1", CI="true")
     assert "\x1b" not in plain.output
 
 
-def test_a_message_names_its_component_once():
-    assert of_component("web", "exited with 3") == "web: exited with 3"
-    assert of_component("web", "web exited with 3") == "web exited with 3"
-    assert of_component("", "no room") == "no room"
+def test_component_prefix_is_not_repeated():
+    assert prefix_component("web", "exited with 3") == "web: exited with 3"
+    assert prefix_component("web", "web exited with 3") == "web exited with 3"
+    assert prefix_component("", "no capacity") == "no capacity"
 
 
-def test_settings_and_counts_are_read_strictly():
-    assert pairs(["a=1", "b=x=y", "c="], "--set") == {"a": "1", "b": "x=y", "c": ""}
-    assert counts(["web=0", "api=12"]) == {"web": 0, "api": 12}
+def test_parses_key_values_and_replica_counts_strictly():
+    assert parse_key_values(["a=1", "b=x=y", "c="], "--set") == {"a": "1", "b": "x=y", "c": ""}
+    assert parse_replica_counts(["web=0", "api=12"]) == {"web": 0, "api": 12}
     for bad in ("web=-1", "web=1.5", "web=1000", "web=", "=3"):
         with pytest.raises(InvalidInput):
-            counts([bad])
-    with pytest.raises(InvalidInput) as refused:
-        counts(["api", "3"])
-    assert refused.value.hint == "write api=3"
+            parse_replica_counts([bad])
+    with pytest.raises(InvalidInput) as rejected:
+        parse_replica_counts(["api", "3"])
+    assert rejected.value.hint == "Use api=3."
 
 
-def test_names_paths_and_addresses_are_told_apart(tmp_path):
+def test_distinguishes_names_paths_and_urls(tmp_path):
     (tmp_path / "shop").mkdir()
-    assert is_app("shop")
-    assert not any(map(is_app, ["./shop", "shop.git", "git@host:x", "https://x/y", "Shop", "-x", "", "a" * 41]))
-    assert repository("./shop", tmp_path) == f"file://{tmp_path}/shop"
-    assert repository("./none", tmp_path) == "./none"
-    assert repository("https://example.org/x.git", tmp_path) == "https://example.org/x.git"
-    assert repository("git@example.org:x.git", tmp_path) == "git@example.org:x.git"
+    assert is_app_name("shop")
+    assert not any(map(is_app_name, ["./shop", "shop.git", "git@host:x", "https://x/y", "Shop", "-x", "", "a" * 41]))
+    assert to_repository_url("./shop", tmp_path) == f"file://{tmp_path}/shop"
+    assert to_repository_url("./none", tmp_path) == "./none"
+    assert to_repository_url("https://example.org/x.git", tmp_path) == "https://example.org/x.git"
+    assert to_repository_url("git@example.org:x.git", tmp_path) == "git@example.org:x.git"
 
 
-class Program:
-    """The program in a process of its own, its output read line by line."""
+class CliProcess:
+    """Runs the CLI in a subprocess and reads its output line by line."""
 
     def __init__(self, node, *args: str) -> None:
         environ = {k: v for k, v in os.environ.items() if not k.startswith("IARNET_")}
         environ |= {"HOME": str(node.home), "IARNET_DATA_DIR": str(node.data_dir)}
-        # What a shell has started in the background ignores Ctrl-C, and so would this.
-        heeding = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
-        code = f"{heeding}; from iarnet.cli.main import main; main()"
+        # Background jobs of a shell ignore SIGINT, and this process would inherit that.
+        restore_sigint = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
+        code = f"{restore_sigint}; from iarnet.cli.main import main; main()"
         self.process = subprocess.Popen(
             [sys.executable, "-c", code, *args],
             env=environ,
@@ -443,7 +485,7 @@ class Program:
         with self._new:
             return self._new.wait_for(lambda: any(text in line for line in self.lines), timeout=30)
 
-    def ended(self) -> int:
+    def wait_for_exit(self) -> int:
         code = self.process.wait(30)
         self._reader.join(30)
         return code

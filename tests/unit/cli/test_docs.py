@@ -1,11 +1,11 @@
-"""docs/cli.md names every command, every option and every exit code."""
+"""docs/cli.md covers every command, option and exit code."""
 
 from pathlib import Path
 
 import typer
 
 from iarnet.cli import exit_codes
-from iarnet.cli.main import EVERYWHERE, app
+from iarnet.cli.main import GLOBAL_OPTIONS, app
 
 TEXT = (Path(__file__).parents[3] / "docs" / "cli.md").read_text()
 SAME_AS_UP = {"iarnet config"}
@@ -37,18 +37,18 @@ def test_every_command_has_a_row_with_all_its_options():
     assert missing == []
 
 
-def test_no_row_is_about_a_command_that_is_gone():
+def test_no_row_describes_removed_command():
     known = {name for name, _ in commands()}
     rows = [line.split("`")[1] for line in TEXT.splitlines() if line.startswith("| `iarnet ")]
     assert [row for row in rows if not any(row == k or row.startswith(f"{k} ") for k in known)] == []
     assert len(rows) == len(known)
 
 
-def test_the_options_that_all_commands_take():
-    assert all(f"| `{option}" in TEXT for option in EVERYWHERE)
+def test_global_options_are_documented():
+    assert all(f"| `{option}" in TEXT for option in GLOBAL_OPTIONS)
 
 
-def test_every_exit_code():
+def test_exit_codes_are_documented():
     codes = [value for name, value in vars(exit_codes).items() if name.isupper() and isinstance(value, int)]
     assert [code for code in codes if f"| {code} |" not in TEXT] == []
     assert len(codes) == 9

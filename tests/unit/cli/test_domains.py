@@ -2,8 +2,8 @@ import json
 
 import pytest
 
-from iarnet.cli.client import Node
-from tests.signing import Signer
+from iarnet.cli.client import ApiClient
+from tests.certificate_signer import Signer
 
 
 def document(result):
@@ -11,7 +11,7 @@ def document(result):
     return json.loads(result.stdout)
 
 
-def failed(result):
+def error_json(result):
     return json.loads(result.stderr.splitlines()[-1])["error"]
 
 
@@ -36,15 +36,15 @@ def hosts(call):
         (["add", "a.localhost", "shop", "web", "--replace"], "NotFound", 4),
     ],
 )
-def test_a_refusal_has_a_code_and_leaves_no_domain(call, args, code, exit_code):
+def test_errors_have_code_and_create_no_domain(call, args, code, exit_code):
     result = call("domains", *args, "--json")
     assert result.exit_code == exit_code, result.output
-    assert failed(result)["code"] == code
-    assert failed(result)["hint"]
+    assert error_json(result)["code"] == code
+    assert error_json(result)["hint"]
     assert hosts(call) == []
 
 
-def test_a_name_is_added_shown_changed_and_removed(call):
+def test_adds_lists_replaces_and_removes_domain(call):
     text = call("domains", "add", "Shop.localhost", "shop", "web", "--http-only").stdout
     assert text == "http://shop.localhost -> shop/web:80: ready\n"
     assert hosts(call) == ["shop.localhost"]
@@ -52,7 +52,7 @@ def test_a_name_is_added_shown_changed_and_removed(call):
     assert [d["url"] for d in document(call("status", "shop", "--json"))["domains"]] == ["http://shop.localhost"]
     assert "shop/web:80" in call("domains", "shop").stdout
     again = call("domains", "add", "shop.localhost", "shop", "web", "--http-only", "--json")
-    assert (again.exit_code, failed(again)["code"]) == (5, "AlreadyExists")
+    assert (again.exit_code, error_json(again)["code"]) == (5, "AlreadyExists")
     args = ("domains", "add", "shop.localhost", "shop", "web", "--http-only", "--redirect-to", "www.localhost")
     assert document(call(*args, "--replace", "--json"))["redirect_to"] == "www.localhost"
     assert "-> www.localhost" in call("status", "shop").stdout
@@ -60,24 +60,24 @@ def test_a_name_is_added_shown_changed_and_removed(call):
     assert hosts(call) == []
 
 
-def test_who_uses_our_own_authority_hears_that_browsers_do_not_know_it(call, monkeypatch):
+def test_internal_ca_prints_browser_warning(call, monkeypatch):
     args = ("domains", "add", "own.localhost", "shop", "web", "--http-only")
     added = call(*args, "--json")
     assert "iarnet authority" not in added.stderr
-    monkeypatch.setattr(Node, "post", lambda *_, **__: document(added) | {"certificate": "internal"})
+    monkeypatch.setattr(ApiClient, "post", lambda *_, **__: document(added) | {"certificate": "internal"})
     assert "`iarnet authority > iarnet-ca.pem`" in call(*args).stderr
     call("domains", "rm", "own.localhost", "--yes")
 
 
-def test_a_certificate_comes_from_files(call, tmp_path):
+def test_uploads_certificate_from_files(call, tmp_path):
     chain, key = Signer().sign("files.localhost", days=5)
     for name, text in (("chain.pem", chain), ("key.pem", key)):
         (tmp_path / name).write_text(text)
     args = ("--cert", str(tmp_path / "chain.pem"), "--key", str(tmp_path / "key.pem"), "--json")
     wrong = call("domains", "add", "other.localhost", "shop", "web", *args)
-    assert failed(wrong)["code"] == "InvalidCertificate"
+    assert error_json(wrong)["code"] == "InvalidCertificate"
     found = document(call("domains", "add", "files.localhost", "shop", "web", *args))
     assert (found["certificate"], found["state"], found["url"]) == ("uploaded", "ready", "https://files.localhost")
-    assert "give a new one" in found["warning"]
+    assert "Upload a new one" in found["warning"]
     assert key not in json.dumps(found)
     call("domains", "rm", "files.localhost", "--yes")

@@ -2,7 +2,7 @@ import json
 
 import pytest
 
-from iarnet.cli.commands.traffic import _backend
+from iarnet.cli.commands.traffic import _parse_backend
 from iarnet.errors import InvalidInput
 
 
@@ -11,7 +11,7 @@ def document(result):
     return json.loads(result.stdout)
 
 
-def failed(result):
+def error_json(result):
     return json.loads(result.stderr.splitlines()[-1])["error"]
 
 
@@ -21,9 +21,9 @@ def added(call):
 
 @pytest.fixture
 def canary(call):
-    """A route that is gone afterwards."""
-    made = document(call("routes", "add", "shop", "web", "--id", "canary", "--path", "/canary", "--json"))
-    yield made
+    """Add a route and remove it after the test."""
+    created = document(call("routes", "add", "shop", "web", "--id", "canary", "--path", "/canary", "--json"))
+    yield created
     call("routes", "rm", "canary", "--yes")
 
 
@@ -57,21 +57,25 @@ def canary(call):
         (["routes", "add", "shop", "web", "--replace"], "InvalidInput", 3),
     ],
 )
-def test_a_refusal_has_a_code_and_leaves_no_route(call, args, code, exit_code):
+def test_errors_have_code_and_create_no_route(call, args, code, exit_code):
     result = call(*args, "--json")
-    assert (failed(result)["code"], result.exit_code) == (code, exit_code)
-    for_people = call(*args)
-    assert for_people.exit_code == exit_code
-    assert f"[{code}]" in for_people.stderr
-    assert "Traceback" not in for_people.output
+    assert (error_json(result)["code"], result.exit_code) == (code, exit_code)
+    as_text = call(*args)
+    assert as_text.exit_code == exit_code
+    assert f"[{code}]" in as_text.stderr
+    assert "Traceback" not in as_text.output
     assert added(call) == []
 
 
-def test_an_id_and_the_same_requests_are_taken_once(call, canary):
+def test_rejects_duplicate_id_and_match(call, canary):
     again = call("routes", "add", "shop", "web", "--id", "canary", "--path", "/other", "--json")
-    assert (again.exit_code, failed(again)["code"]) == (5, "AlreadyExists")
-    twin = call("routes", "add", "shop", "web", "--path", "/canary", "--json")
-    assert (twin.exit_code, failed(twin)["code"], failed(twin)["where"]) == (5, "Conflict", "canary")
+    assert (again.exit_code, error_json(again)["code"]) == (5, "AlreadyExists")
+    duplicate = call("routes", "add", "shop", "web", "--path", "/canary", "--json")
+    assert (duplicate.exit_code, error_json(duplicate)["code"], error_json(duplicate)["where"]) == (
+        5,
+        "Conflict",
+        "canary",
+    )
 
 
 @pytest.mark.parametrize(
@@ -86,41 +90,41 @@ def test_an_id_and_the_same_requests_are_taken_once(call, canary):
         ["endpoints", "shop", "web"],
     ],
 )
-def test_wrong_usage_is_2(call, args):
+def test_usage_error_exits_with_2(call, args):
     assert call(*args).exit_code == 2
 
 
-def test_routes_are_listed_with_and_without_the_word(call, canary):
+def test_routes_are_listed_with_and_without_ls(call, canary):
     found = document(call("routes", "ls", "shop", "--json"))
     assert [(r["id"], r["derived"]) for r in found["routes"]] == [("shop/web/80/tcp", True), ("canary", False)]
     assert document(call("routes", "shop", "--json")) == document(call("routes", "--json")) == found
     assert document(call("routes", "idle", "--json")) == {"routes": []}
-    assert "no routes" in call("routes", "idle").stdout
+    assert "No routes" in call("routes", "idle").stdout
 
 
-def test_a_route_says_what_it_takes_and_where_that_goes(call):
+def test_route_row_shows_match_and_backends(call):
     options = ["--path", "/orders", "--host", "shop.example", "--header", "x-beta=yes", "--cookie", "group=b"]
     options += ["--to", "web:80=90", "--to", "web@r1=10", "--mirror", "web", "--timeout", "2.5", "--retries", "0"]
-    made = document(call("routes", "add", "shop", "web", *options, "--json"))
-    assert made | {"id": "shop-web-orders", "hosts": ["shop.example"], "timeout_s": 2.5, "retries": 0} == made
-    assert [(b["port"], b["revision"], b["weight"]) for b in made["to"]] == [(80, None, 90), (80, 1, 10)]
+    created = document(call("routes", "add", "shop", "web", *options, "--json"))
+    assert created | {"id": "shop-web-orders", "hosts": ["shop.example"], "timeout_s": 2.5, "retries": 0} == created
+    assert [(b["port"], b["revision"], b["weight"]) for b in created["to"]] == [(80, None, 90), (80, 1, 10)]
     rows = {line.split()[0]: " ".join(line.split()) for line in call("routes").stdout.splitlines()}
-    takes = "http web:80/orders host=shop.example x-beta=yes cookie group=b"
-    told = f"shop-web-orders shop/web {takes} web:80 90%, web:80@r1 10%, copy to web 2.5 s 0 localhost:20080"
-    assert rows["shop-web-orders"] == told
+    conditions = "http web:80/orders host=shop.example x-beta=yes cookie group=b"
+    expected = f"shop-web-orders shop/web {conditions} web:80 90%, web:80@r1 10%, mirror web 2.5 s 0 localhost:20080"
+    assert rows["shop-web-orders"] == expected
     assert rows["shop/web/80/tcp"] == "shop/web/80/tcp shop/web http web:80 web:80 localhost:20080"
-    assert call("routes", "rm", "shop-web-orders", "--yes").stdout == "shop-web-orders is removed\n"
+    assert call("routes", "rm", "shop-web-orders", "--yes").stdout == "Removed route shop-web-orders.\n"
     assert added(call) == []
 
 
-def test_what_is_turned_away_is_told(call):
+def test_prints_circuit_breaker_notes(call):
     assert call("routes").stderr.splitlines() == [
-        "shop/web/80/tcp: 2 requests at a time, no more for now",
-        "shop/web/80/tcp: 3 were turned away because of its limits",
+        "shop/web/80/tcp: circuit breaker open: limit of 2 concurrent requests reached",
+        "shop/web/80/tcp: 3 rejected by circuit breakers",
     ]
 
 
-def test_without_a_backend_it_is_the_component_itself(canary):
+def test_backend_defaults_to_component(canary):
     assert [(b["component"], b["revision"]) for b in canary["to"]] == [("web", None)]
 
 
@@ -130,20 +134,20 @@ def test_a_route_is_replaced_in_place(call, canary):
     assert added(call) == ["canary"]
 
 
-def test_endpoints_say_what_they_do(call):
+def test_endpoints_show_health_and_load(call):
     found = document(call("endpoints", "shop", "--json"))["endpoints"]
     assert [(e["instance"], e["health"], e["load"]["requests_total"]) for e in found] == [
         ("iarnet-shop-web-r1-0", "healthy", 1234)
     ]
     row = " ".join(call("endpoints").stdout.splitlines()[1].split())
     where = "iarnet-shop-web-r1-0 shop/web active healthy 10.210.8.3:80 100 r1"
-    assert row == f"{where} 2 in 3 connections 1234 0"
-    assert "no endpoints" in call("endpoints", "idle").stdout
+    assert row == f"{where} 2 on 3 connections 1234 0"
+    assert "No endpoints" in call("endpoints", "idle").stdout
 
 
-def test_backends_are_read_strictly():
-    assert _backend("api") == {"component": "api"}
-    assert _backend("api:8080@r3=0") == {"component": "api", "port": 8080, "revision": 3, "weight": 0}
+def test_parses_backends_strictly():
+    assert _parse_backend("api") == {"component": "api"}
+    assert _parse_backend("api:8080@r3=0") == {"component": "api", "port": 8080, "revision": 3, "weight": 0}
     for bad in ("", "=10", "api=", "api@", "api=-1", "api=1.5", "api@3@4", "api:x", "a pi", "api=10=20"):
         with pytest.raises(InvalidInput):
-            _backend(bad)
+            _parse_backend(bad)

@@ -1,4 +1,4 @@
-"""A node that goes away in the middle, and one that is no node: what the follower makes of it."""
+"""Progress display, reconnection, and servers that are not IARNet nodes."""
 
 import io
 import json
@@ -17,7 +17,7 @@ from rich.console import Console
 from typer.testing import CliRunner
 
 from iarnet.cli.main import app as program
-from iarnet.cli.progress import Rows
+from iarnet.cli.progress import LiveTableRenderer
 
 RUN = {"workflow_id": "change.shop", "run_id": "r", "url": "", "follow": "/api/v1/runs/change.shop/r"}
 WEB = {"component": "web", "phase": "starting", "detail": "", "provider_id": "memory", "instance": ""}
@@ -30,7 +30,7 @@ def message(event, data):
 
 @pytest.fixture
 def flaky():
-    """Breaks the first two streams; tells the end in the third."""
+    """Serve an API that drops the first two progress streams and completes the third."""
     api, seen = FastAPI(), []
     done = {"progress": PROGRESS | {"status": "succeeded"}, "result": {"addresses": {"web": "http://here:1"}}}
 
@@ -40,14 +40,14 @@ def flaky():
 
     @api.get("/api/v1/runs/change.shop/r/events")
     async def events():
-        async def told():
+        async def stream():
             seen.append(1)
             yield message("progress", PROGRESS)
             if len(seen) < 3:
                 raise ConnectionResetError
             yield message("done", done)
 
-        return StreamingResponse(told(), media_type="text/event-stream")
+        return StreamingResponse(stream(), media_type="text/event-stream")
 
     @api.get("/api/v1/apps/page")
     def page():
@@ -83,40 +83,38 @@ def call(flaky, tmp_path):
     return at
 
 
-def test_a_lost_connection_is_made_again(call):
+def test_reconnects_after_lost_connection(call):
     result = call("stop", "shop")
     assert result.exit_code == 0
-    assert result.stderr.count("connection lost") == 2
+    assert result.stderr.count("Connection lost") == 2
     assert result.stderr.count("shop/web: starting") == 1
     assert "http://here:1" in result.stdout
 
 
 @pytest.mark.parametrize("app", ["page", "moved", "broken"])
-def test_what_is_no_node_is_told_so(call, app):
+def test_reports_server_that_is_not_a_node(call, app):
     result = call("status", app)
     assert result.exit_code == 3
-    assert "not" in result.stderr
+    assert "not an IARNet node" in result.stderr
     assert "Traceback" not in result.output
 
 
-def test_on_a_terminal_the_rows_are_drawn_again(flaky, tmp_path):
-    ours, theirs = pty.openpty()
+def test_redraws_table_on_terminal(flaky, tmp_path):
+    master, slave = pty.openpty()
     environ = {"HOME": str(tmp_path), "PATH": os.environ["PATH"], "TERM": "xterm-256color"}
     environ |= {"IARNET_SERVER": flaky, "IARNET_TOKEN": "t"}
     code = "from iarnet.cli.main import main; main()"
-    process = subprocess.Popen(
-        [sys.executable, "-c", code, "stop", "shop"], env=environ, stdout=theirs, stderr=theirs
-    )
-    os.close(theirs)
-    text = read_all(ours)
+    process = subprocess.Popen([sys.executable, "-c", code, "stop", "shop"], env=environ, stdout=slave, stderr=slave)
+    os.close(slave)
+    text = read_all(master)
     assert process.wait(30) == 0
     assert "\x1b[" in text
     assert "component" in text
     assert "http://here:1" in text
 
 
-def test_the_clock_runs_while_nothing_happens_and_a_build_shows_its_last_line(monkeypatch):
-    rows = Rows("shop", began=100.0)
+def test_live_table_shows_elapsed_time_and_last_build_line(monkeypatch):
+    rows = LiveTableRenderer("shop", started=100.0)
     building = WEB | {"phase": "building", "detail": "image shop:1", "output": "npm ci " + "." * 200}
     rows.draw(PROGRESS | {"components": [building]})
     for now in (101.0, 147.0):
@@ -128,7 +126,7 @@ def test_the_clock_runs_while_nothing_happens_and_a_build_shows_its_last_line(mo
         assert "npm ci ..." in row
 
 
-def test_output_that_nobody_reads_is_no_error(tmp_path):
+def test_closed_stdout_is_not_an_error(tmp_path):
     environ = {"HOME": str(tmp_path), "PATH": os.environ["PATH"]}
     code = "from iarnet.cli.main import main; main()"
     process = subprocess.Popen(
@@ -145,5 +143,5 @@ def read_all(descriptor):
         while part := os.read(descriptor, 65536):
             parts.append(part)
     except OSError:
-        pass  # how Linux says that the other end of a terminal is closed
+        pass  # Linux reports a closed pty as an error
     return b"".join(parts).decode()

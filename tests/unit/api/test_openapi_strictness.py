@@ -1,4 +1,4 @@
-"""What the OpenAPI document says exactly, and what is taken exactly as it says."""
+"""The OpenAPI schema is strict, and the API accepts exactly what it describes."""
 
 from typing import Any
 
@@ -6,7 +6,7 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-from api.openapi.schema import MADE, precise
+from api.openapi.schema import LINK_PARAMETERS, tighten_openapi
 
 pytestmark = pytest.mark.usefixtures("shop")
 V1 = "/api/v1"
@@ -22,11 +22,9 @@ V1 = "/api/v1"
         (f"{V1}/node", "GET"),
     ],
 )
-async def test_a_method_that_is_not_taken_is_answered_with_all_that_are(
-    client: httpx.AsyncClient, path: str, methods: str
-) -> None:
-    answer = await client.request("TRACE", path)
-    assert (answer.status_code, answer.headers["allow"]) == (405, methods)
+async def test_405_lists_all_allowed_methods(client: httpx.AsyncClient, path: str, methods: str) -> None:
+    response = await client.request("TRACE", path)
+    assert (response.status_code, response.headers["allow"]) == (405, methods)
 
 
 @pytest.mark.parametrize(
@@ -42,36 +40,36 @@ async def test_a_method_that_is_not_taken_is_answered_with_all_that_are(
         ("POST", "providers", {"id": "x", "name": "", "type": "vm", "limits": {"gpu_millis": False}}, "body.limits"),
     ],
 )
-async def test_a_value_of_another_type_is_not_made_to_fit(
+async def test_does_not_coerce_types(
     client: httpx.AsyncClient, method: str, path: str, body: dict[str, Any], where: str
 ) -> None:
-    answer = await client.request(method, f"{V1}/{path}", json=body)
-    assert (answer.status_code, answer.json()["code"]) == (400, "InvalidInput")
-    assert answer.json()["where"].startswith(where)
+    response = await client.request(method, f"{V1}/{path}", json=body)
+    assert (response.status_code, response.json()["code"]) == (400, "InvalidInput")
+    assert response.json()["where"].startswith(where)
 
 
-async def test_a_whole_number_may_be_written_with_a_point(client: httpx.AsyncClient) -> None:
-    answer = await client.post(f"{V1}/apps/shop/rollback", json={"revision": 9.0})
-    assert answer.json()["detail"] == "'shop' has no revision 9"
+async def test_accepts_integral_float(client: httpx.AsyncClient) -> None:
+    response = await client.post(f"{V1}/apps/shop/rollback", json={"revision": 9.0})
+    assert response.json()["detail"] == "Application 'shop' has no revision r9."
 
 
-def test_maps_have_no_other_keys_than_those_described(app: FastAPI) -> None:
+def test_maps_reject_additional_properties(app: FastAPI) -> None:
     schemas = app.openapi()["components"]["schemas"]
-    for shape, field in (("SettingsPatch", "values"), ("ScaleBody", "replicas"), ("RouteBody", "cookies")):
+    for shape, field in (("OverridesPatch", "values"), ("ScaleBody", "replicas"), ("RouteBody", "cookies")):
         assert schemas[shape]["properties"][field]["additionalProperties"] is False
 
 
-def test_nothing_in_an_address_is_null(app: FastAPI) -> None:
+def test_parameters_are_not_nullable(app: FastAPI) -> None:
     operations = (o for methods in app.openapi()["paths"].values() for o in methods.values())
-    given = [parameter for operation in operations for parameter in operation.get("parameters", ())]
-    assert len(given) > 50
-    assert [each for each in given if {"type": "null"} in each["schema"].get("anyOf", ())] == []
+    parameters = [parameter for operation in operations for parameter in operation.get("parameters", ())]
+    assert len(parameters) > 50
+    assert [each for each in parameters if {"type": "null"} in each["schema"].get("anyOf", ())] == []
 
 
-def test_what_is_said_of_a_parameter_stays() -> None:
+def test_tightening_keeps_parameter_description() -> None:
     kinds = [{"type": "string", "pattern": "^a$"}, {"type": "null"}]
-    given = [{"in": "query", "schema": {"anyOf": kinds, "description": "one"}}]
-    found = precise({"paths": {"/a": {"get": {"operationId": "a", "parameters": given}}}})
+    parameters = [{"in": "query", "schema": {"anyOf": kinds, "description": "one"}}]
+    found = tighten_openapi({"paths": {"/a": {"get": {"operationId": "a", "parameters": parameters}}}})
     assert found["paths"]["/a"]["get"]["parameters"][0]["schema"] == {
         "type": "string",
         "pattern": "^a$",
@@ -79,30 +77,30 @@ def test_what_is_said_of_a_parameter_stays() -> None:
     }
 
 
-def test_bounds_are_in_the_document(app: FastAPI) -> None:
+def test_schema_includes_numeric_bounds(app: FastAPI) -> None:
     schemas = app.openapi()["components"]["schemas"]
     assert {"minimum": 1, "maximum": 10_000}.items() <= schemas["EndpointBody"]["properties"]["weight"].items()
     revision = schemas["RollbackBody"]["properties"]["revision"]["anyOf"][0]
     assert {"type": "integer", "minimum": 1}.items() <= revision.items()
 
 
-async def test_a_secret_that_no_address_can_name_is_not_found(app: FastAPI, client: httpx.AsyncClient) -> None:
-    answer = await client.put(f"{V1}/secrets/a%0Ab", json={"value": "x"})
-    assert answer.status_code == 404
+async def test_secret_name_with_newline_is_not_found(app: FastAPI, client: httpx.AsyncClient) -> None:
+    response = await client.put(f"{V1}/secrets/a%0Ab", json={"value": "x"})
+    assert response.status_code == 404
     assert "404" in app.openapi()["paths"][f"{V1}/secrets/{{name}}"]["put"]["responses"]
 
 
-def test_the_messages_of_a_stream_are_described(app: FastAPI) -> None:
-    answer = app.openapi()["paths"][f"{V1}/runs/{{workflow_id}}/{{run_id}}/events"]["get"]["responses"]["200"]
-    message = answer["content"]["text/event-stream"]["itemSchema"]
+def test_stream_events_are_described(app: FastAPI) -> None:
+    response = app.openapi()["paths"][f"{V1}/runs/{{workflow_id}}/{{run_id}}/events"]["get"]["responses"]["200"]
+    message = response["content"]["text/event-stream"]["itemSchema"]
     assert message["properties"]["event"] == {"enum": ["progress", "done", "error"]}
     assert message["required"] == ["event", "data"]
 
 
-def test_an_answer_leads_to_what_can_be_done_with_what_was_made(app: FastAPI) -> None:
+def test_create_responses_link_to_related_operations(app: FastAPI) -> None:
     paths = app.openapi()["paths"]
     links = paths[f"{V1}/apps"]["post"]["responses"]["202"]["links"]
-    assert {"getApp", "deployApp", "deleteApp", "documentedApp"} <= set(links)
+    assert {"getApp", "deployApp", "deleteApp", "compatApp"} <= set(links)
     assert links["getApp"] == {"operationId": "getApp", "parameters": {"app": "$response.body#/app"}}
     assert set(paths[f"{V1}/apps/{{app}}/deploy"]["post"]["responses"]["202"]["links"]) == {"getRun", "followRun"}
-    assert set(MADE) <= {each["operationId"] for methods in paths.values() for each in methods.values()}
+    assert set(LINK_PARAMETERS) <= {each["operationId"] for methods in paths.values() for each in methods.values()}

@@ -1,4 +1,4 @@
-"""Workflows that end at once, under the real names: what an API starts has a real run, a result and a record."""
+"""Stub workflows with the real type names. They finish immediately but have a real run, result and record."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,32 +11,32 @@ from temporalio.common import RawValue
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-from activities.errors import FailureInterceptor
+from activities.errors import ActivityFailureInterceptor
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.analysis import Analysis
+from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.plan import Plan
-from iarnet.models.reconciliation import ProviderReport, Reconciliation
-from iarnet.models.source import Source
+from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
+from iarnet.models.source import SourceSnapshot
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
-    BeginInput,
     ChangeRequest,
     ChangeResult,
     ImportRequest,
     ImportResult,
-    Progress,
     RestartRequest,
 )
-from iarnet.secrets.base import Secrets
+from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
 
 COMMIT, TREE = "c" * 40, "d" * 40
-SOON: Any = {"start_to_close_timeout": timedelta(seconds=10)}
+ACTIVITY_OPTIONS: Any = {"start_to_close_timeout": timedelta(seconds=10)}
 
 
 @dataclass
-class Facts:
-    """Every repository is that of `analysis`."""
+class StubActivities:
+    """Stub activities. Every repository yields `analysis`."""
 
     store: Store
     analysis: Analysis
@@ -45,24 +45,24 @@ class Facts:
     @activity.defn
     async def import_source(self, request: ImportRequest) -> ImportResult:
         git = (await self.store.apps.get(request.app)).git
-        source = Source(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=self.clock())
-        await self.store.facts.save_source(source)
+        source = SourceSnapshot(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=self.clock())
+        await self.store.revisions.save_source(source)
         return ImportResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:
-        source = await self.store.facts.source(request.app)
-        assert source is not None, "it is imported before it is analysed"
-        analysis = self.analysis.model_copy(update={"tree": source.part})
-        await self.store.facts.save_analysis(request.app, analysis)
+        source = await self.store.revisions.get_source(request.app)
+        assert source is not None, "the import must precede the analysis"
+        analysis = self.analysis.model_copy(update={"tree": source.app_tree})
+        await self.store.revisions.save_analysis(request.app, analysis)
         names = tuple(component.name for component in analysis.components)
         return AnalyzeResult(app=request.app, tree=TREE, components=names, edges=len(analysis.edges), cached=False)
 
     @activity.defn
     async def change(self, request: ChangeRequest, begin: BeginInput) -> ChangeResult:
-        begun = await self.store.facts.begin(begin)
-        progress = Progress(app=request.app, deployment_id=begun.id, status="succeeded")
-        await self.store.facts.finish(begun.id, "succeeded", progress, None)
+        begun = await self.store.deployments.begin(begin)
+        progress = DeploymentProgress(app=request.app, deployment_id=begun.id, status="succeeded")
+        await self.store.deployments.finish(begun.id, "succeeded", progress, None)
         if request.cause == "delete":
             await self.store.apps.delete(request.app)
         return ChangeResult(app=request.app, deployment_id=begun.id, revision=0, status="succeeded")
@@ -72,14 +72,14 @@ class Facts:
 class ImportApp:
     @workflow.run
     async def run(self, request: ImportRequest) -> ImportResult:
-        return await workflow.execute_activity_method(Facts.import_source, request, **SOON)
+        return await workflow.execute_activity_method(StubActivities.import_source, request, **ACTIVITY_OPTIONS)
 
 
 @workflow.defn(name="AnalyzeApp")
 class AnalyzeApp:
     @workflow.run
     async def run(self, request: AnalyzeRequest) -> AnalyzeResult:
-        return await workflow.execute_activity_method(Facts.analyze_source, request, **SOON)
+        return await workflow.execute_activity_method(StubActivities.analyze_source, request, **ACTIVITY_OPTIONS)
 
 
 @workflow.defn(name="PlanChange")
@@ -92,7 +92,7 @@ class PlanChange:
 async def _change(request: ChangeRequest) -> ChangeResult:
     info = workflow.info()
     begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
-    return await workflow.execute_activity_method(Facts.change, args=[request, begin], **SOON)
+    return await workflow.execute_activity_method(StubActivities.change, args=[request, begin], **ACTIVITY_OPTIONS)
 
 
 @workflow.defn(name="DeployApp")
@@ -119,8 +119,8 @@ class DeleteApp:
 @workflow.defn(name="Reconcile")
 class Reconcile:
     @workflow.run
-    async def run(self, order: Reconciliation) -> ProviderReport:
-        return ProviderReport(provider_id=order.provider_id)
+    async def run(self, order: ReconcileRequest) -> ProviderDriftReport:
+        return ProviderDriftReport(provider_id=order.provider_id)
 
 
 @workflow.defn(name="HealthWatch")
@@ -146,23 +146,23 @@ class CertificateWatch:
 
 
 @workflow.defn(dynamic=True)
-class Unplayed:
-    """Of any other type: without it, whoever waits for the result would wait in vain."""
+class UnknownWorkflow:
+    """Fail any other workflow type, so that callers don't wait forever."""
 
     @workflow.run
     async def run(self, arguments: Sequence[RawValue]) -> None:
-        raise ApplicationError(f"{workflow.info().workflow_type} is not played in {__name__}", non_retryable=True)
+        raise ApplicationError(f"{workflow.info().workflow_type} has no stub in {__name__}", non_retryable=True)
 
 
-def player(temporal: Client, queue: str, facts: Facts, secrets: Secrets) -> Worker:
+def create_stub_worker(temporal: Client, queue: str, facts: StubActivities, secrets: SecretStore) -> Worker:
     return Worker(
         temporal,
         task_queue=queue,
         workflows=[
             *(ImportApp, AnalyzeApp, PlanChange, DeployApp, StopApp, DeleteApp),
-            *(Reconcile, HealthWatch, CertificateWatch, Unplayed),
+            *(Reconcile, HealthWatch, CertificateWatch, UnknownWorkflow),
         ],
         activities=[facts.import_source, facts.analyze_source, facts.change],
         workflow_runner=UnsandboxedWorkflowRunner(),
-        interceptors=[FailureInterceptor(secrets)],
+        interceptors=[ActivityFailureInterceptor(secrets)],
     )

@@ -1,6 +1,6 @@
-"""What the API answers against what its OpenAPI document says, in single requests and in sequences of them.
+"""Schemathesis tests of the API against its OpenAPI schema, with single requests and sequences.
 
-`HYPOTHESIS_PROFILE=deep` has Schemathesis try as much as it can think of, for some minutes.
+`HYPOTHESIS_PROFILE=deep` runs all phases, which takes several minutes.
 """
 
 import asyncio
@@ -18,24 +18,24 @@ from temporalio.client import Client
 from temporalio.common import SearchAttributeKey
 from temporalio.testing import WorkflowEnvironment
 
-from api.context import Services
+from api.context import ApiContext
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.depth import DEEP, LONGEST_S
+from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
 from tests.unit.api.conftest import DB, EDGES, TOKEN, TREE, WEB
-from tests.unit.api.played import Facts, player
-from workers.converter import CONVERTER
-from workers.temporal.embedded_server import find
-from workers.temporal.search_attributes import ATTRIBUTES
+from tests.unit.api.stub_workflows import StubActivities, create_stub_worker
+from workers.converter import DATA_CONVERTER
+from workers.temporal.embedded_server import find_temporal_binary
+from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
-# Derandomised; a request that starts a workflow waits for the workers of a busy machine.
+# Fixed seed. The timeout is long because starting a workflow can be slow on a busy machine.
 ALWAYS = ["--seed=1", "--request-timeout=60", "--generation-database=none", "--warnings=off", "--no-color"]
-# A request may fit the document and yet not what is there: `schema_checks` has a check that knows the difference.
+# A schema-valid request can still conflict with stored state; `schema_checks` tells the two apart.
 CHECKS = ["--exclude-checks=positive_data_acceptance"]
 DEPTH = (
     ["--phases=examples,coverage,fuzzing,stateful", "--max-examples=100", "--continue-on-failure"]
@@ -48,24 +48,26 @@ DEPTH = (
 async def temporal() -> AsyncIterator[Client]:
     keyword, number = SearchAttributeKey.for_keyword, SearchAttributeKey.for_int
     async with await WorkflowEnvironment.start_local(
-        dev_server_existing_path=find(""),
-        data_converter=CONVERTER,
-        search_attributes=[number(name) if kind == "Int" else keyword(name) for name, kind in ATTRIBUTES.items()],
+        dev_server_existing_path=find_temporal_binary(""),
+        data_converter=DATA_CONVERTER,
+        search_attributes=[
+            number(name) if kind == "Int" else keyword(name) for name, kind in SEARCH_ATTRIBUTE_TYPES.items()
+        ],
     ) as environment:
         yield environment.client
 
 
 @pytest.fixture
-async def address(app: FastAPI, shop: Services, temporal: Client) -> AsyncIterator[str]:
-    """Of a node on which nothing is missing: whatever it answers, no part of it is to blame."""
-    attached = Attached(shop)
+async def address(app: FastAPI, shop: ApiContext, temporal: Client) -> AsyncIterator[str]:
+    """Serve an API whose dependencies all work, so that any 5xx is a bug, and yield its URL."""
+    attached = InMemoryProviderRegistry(shop)
     node = {"temporal": temporal, "namespace": temporal.namespace, "authority": _authority}
     reach = {"providers": attached, "add_provider": attached.add, "remove_provider": attached.remove}
-    app.state.services = services = replace(shop, **node, **reach)
-    facts = Facts(shop.store, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES), shop.clock)
+    app.state.context = api_context = replace(shop, **node, **reach)
+    facts = StubActivities(shop.store, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES), shop.clock)
     server = uvicorn.Server(uvicorn.Config(app, port=0, access_log=False, lifespan="off", log_level="warning"))
-    async with player(temporal, services.task_queue, facts, shop.secrets):
-        await temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=services.task_queue)
+    async with create_stub_worker(temporal, api_context.task_queue, facts, shop.secrets):
+        await temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=api_context.task_queue)
         serving = asyncio.create_task(server.serve())
         async with asyncio.timeout(60):
             while not server.started:
@@ -76,33 +78,33 @@ async def address(app: FastAPI, shop: Services, temporal: Client) -> AsyncIterat
         await serving
 
 
-class Attached:
-    """The providers of a node that connects whatever it is told of: all of them are in memory."""
+class InMemoryProviderRegistry:
+    """Provider registry that accepts every registration as an in-memory provider."""
 
-    def __init__(self, services: Services) -> None:
-        self._services = services
-        self._there: dict[str, Provider] = {"memory": services.providers.get("memory")}
+    def __init__(self, api_context: ApiContext) -> None:
+        self._services = api_context
+        self._providers: dict[str, Provider] = {"memory": api_context.providers.get("memory")}
 
     def get(self, provider_id: str) -> Provider:
-        if provider_id not in self._there:
+        if provider_id not in self._providers:
             raise NotFound(f"there is no provider {provider_id}")
-        return self._there[provider_id]
+        return self._providers[provider_id]
 
     def all(self) -> list[Provider]:
-        return list(self._there.values())
+        return list(self._providers.values())
 
     async def add(self, registration: ProviderRegistration) -> ProviderHealth:
         rows, provider = self._services.store.providers, MemoryProvider(registration.id)
         await rows.register(registration)
-        self._there[registration.id] = provider
-        capacity, health = await provider.capacity(), await provider.check()
+        self._providers[registration.id] = provider
+        capacity, health = await provider.capacity(), await provider.check_health()
         state = {"info": provider.info, "status": "active", "capacity": capacity, "health": health}
         await rows.save_state(ProviderState.model_validate(state | {"seen_at": self._services.clock()}))
         return health
 
     async def remove(self, provider_id: str) -> None:
         self.get(provider_id)
-        del self._there[provider_id]
+        del self._providers[provider_id]
         await self._services.store.providers.unregister(provider_id)
 
 
@@ -111,16 +113,22 @@ async def _authority() -> str:
 
 
 @pytest.mark.search
-@pytest.mark.timeout(LONGEST_S)
-async def test_the_api_does_what_its_document_says(address: str, tmp_path: Path) -> None:
-    """No 5xx; the documented statuses, media types and shapes; what does not fit is refused, and so is who has no
-    token; what fits is not refused for its form."""
+@pytest.mark.timeout(SEARCH_TIMEOUT_S)
+async def test_api_conforms_to_openapi_schema(address: str, tmp_path: Path) -> None:
+    """Check for no 5xx, documented responses, and correct validation and authentication."""
     schemathesis = Path(sys.executable).parent / "schemathesis"
-    told = ["run", f"{address}/openapi.json", f"--header=Authorization: Bearer {TOKEN}", *ALWAYS, *CHECKS, *DEPTH]
+    arguments = [
+        "run",
+        f"{address}/openapi.json",
+        f"--header=Authorization: Bearer {TOKEN}",
+        *ALWAYS,
+        *CHECKS,
+        *DEPTH,
+    ]
     environ = os.environ | {"SCHEMATHESIS_HOOKS": "tests.unit.api.schema_checks", "PYTHONPATH": str(ROOT)}
     process = await asyncio.create_subprocess_exec(
-        *(schemathesis, f"--config-file={HERE / 'schemathesis.toml'}", *told),
-        cwd=tmp_path,  # it keeps things where it runs
+        *(schemathesis, f"--config-file={HERE / 'schemathesis.toml'}", *arguments),
+        cwd=tmp_path,  # it writes to its working directory
         env=environ,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -1,14 +1,14 @@
-"""The shapes of the requirement document (§3.4), key by key."""
+"""Exact response shapes of the compatibility API."""
 
 import httpx
 import pytest
 
-from api.context import Services
+from api.context import ApiContext
 
 pytestmark = pytest.mark.usefixtures("shop")
 WEB = {"cpu": 1.0, "memory": 512.0, "gpu": 0.0}
 DB = {"cpu": 0.25, "memory": 256.0, "gpu": 0.0}
-ANALYSED = [
+ANALYZED = [
     {
         "id": "web",
         "name": "Web",
@@ -22,13 +22,13 @@ ANALYSED = [
 
 
 async def get(client: httpx.AsyncClient, path: str) -> dict[str, object]:
-    answer = await client.get(path)
-    assert answer.status_code == 200, answer.text
-    found: dict[str, object] = answer.json()
+    response = await client.get(path)
+    assert response.status_code == 200, response.text
+    found: dict[str, object] = response.json()
     return found
 
 
-async def test_capacity_counts_what_answers(client: httpx.AsyncClient) -> None:
+async def test_capacity_counts_only_active_providers(client: httpx.AsyncClient) -> None:
     assert await get(client, "/resource/capacity") == {"cpu": 8.0, "memory": 16.0, "gpu": 2.0, "storage": 500.0}
 
 
@@ -44,7 +44,7 @@ async def test_providers(client: httpx.AsyncClient) -> None:
     }
 
 
-async def test_applications(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_applications(client: httpx.AsyncClient, shop: ApiContext) -> None:
     created = (await shop.store.apps.get("shop")).created_at
     found = await get(client, "/application/apps")
     assert found == {
@@ -72,13 +72,13 @@ async def test_application(client: httpx.AsyncClient) -> None:
             "web": {"type": "web", "status": "running", "provider_id": "memory"},
             "db": {"type": "database", "status": "error", "provider_id": "memory"},
         },
-        "dag": {"components": ANALYSED, "edges": [{"from": "web", "to": "db", "type": "database"}]},
+        "dag": {"components": ANALYZED, "edges": [{"from": "web", "to": "db", "type": "database"}]},
         "metrics": {"requestsPerSecond": None, "responseTime": None, "errorRate": None},
     }
 
 
-async def test_components(client: httpx.AsyncClient, shop: Services) -> None:
-    ids = {i.component: i.id for i in await shop.providers.get("memory").instances("here")}
+async def test_components(client: httpx.AsyncClient, shop: ApiContext) -> None:
+    ids = {i.component: i.id for i in await shop.providers.get("memory").list_instances("here")}
     shared = {"provider_id": "memory"}
     assert await get(client, "/application/apps/shop/components") == {
         "components": [
@@ -92,10 +92,10 @@ async def test_components(client: httpx.AsyncClient, shop: Services) -> None:
     }
 
 
-async def test_logs_carry_the_level_that_the_line_names(client: httpx.AsyncClient, shop: Services) -> None:
+async def test_log_level_is_parsed_from_line(client: httpx.AsyncClient, shop: ApiContext) -> None:
     memory = shop.providers.get("memory")
     for text in ("listening", "WARN: slow disk", "an Error: no such table"):
-        memory.say("iarnet-shop-web-r2-0", text)  # type: ignore[attr-defined]
+        memory.write_log("iarnet-shop-web-r2-0", text)  # type: ignore[attr-defined]
     found = await get(client, "/application/apps/shop/logs?component=web")
     lines = found["logs"]
     assert isinstance(lines, list)
@@ -118,9 +118,9 @@ async def test_logs_carry_the_level_that_the_line_names(client: httpx.AsyncClien
         {"name": 1, "git_url": 2},
     ],
 )
-async def test_creating_needs_a_name_and_an_address(client: httpx.AsyncClient, body: dict[str, object]) -> None:
-    answer = await client.post("/application/apps", json=body)
-    assert (answer.status_code, answer.json()["code"]) == (400, "InvalidInput")
+async def test_create_requires_name_and_url(client: httpx.AsyncClient, body: dict[str, object]) -> None:
+    response = await client.post("/application/apps", json=body)
+    assert (response.status_code, response.json()["code"]) == (400, "InvalidInput")
 
 
 @pytest.mark.parametrize(
@@ -132,32 +132,30 @@ async def test_creating_needs_a_name_and_an_address(client: httpx.AsyncClient, b
         ("ftp://example.com/r", "InvalidUrl"),
     ],
 )
-async def test_an_address_that_can_not_be_leaves_nothing(
-    client: httpx.AsyncClient, shop: Services, url: str, code: str
-) -> None:
-    answer = await client.post("/application/apps", json={"name": "New", "git_url": url})
-    assert (answer.status_code, answer.json()["code"]) == (400, code)
-    assert "secret" not in answer.text
+async def test_invalid_url_creates_no_app(client: httpx.AsyncClient, shop: ApiContext, url: str, code: str) -> None:
+    response = await client.post("/application/apps", json={"name": "New", "git_url": url})
+    assert (response.status_code, response.json()["code"]) == (400, code)
+    assert "secret" not in response.text
     assert [app.name for app in await shop.store.apps.list()] == ["shop"]
 
 
-async def test_a_name_that_another_repository_has_is_taken(client: httpx.AsyncClient) -> None:
-    answer = await client.post("/application/apps", json={"name": "Shop", "git_url": "https://example.com/other.git"})
-    assert (answer.status_code, answer.json()["code"]) == (409, "AlreadyExists")
+async def test_rejects_name_used_by_another_repository(client: httpx.AsyncClient) -> None:
+    response = await client.post(
+        "/application/apps", json={"name": "Shop", "git_url": "https://example.com/other.git"}
+    )
+    assert (response.status_code, response.json()["code"]) == (409, "AlreadyExists")
 
 
-async def test_a_provider_that_can_not_be_connected_leaves_no_secret(
-    client: httpx.AsyncClient, shop: Services
-) -> None:
+async def test_failed_provider_registration_leaves_no_secret(client: httpx.AsyncClient, shop: ApiContext) -> None:
     body = {"name": "K8s Cluster", "type": "k8s", "host": "k8s.example.com", "port": 6443}
     body |= {"config": {"kubeconfig": "a-secret-thing", "namespace": "default"}}
-    answer = await client.post("/resource/providers", json=body)
-    assert (answer.status_code, answer.json()["code"]) == (400, "InvalidInput")
+    response = await client.post("/resource/providers", json=body)
+    assert (response.status_code, response.json()["code"]) == (400, "InvalidInput")
     assert await shop.secrets.names() == []
 
 
-async def test_an_unknown_provider_type_is_refused_with_those_there_are(client: httpx.AsyncClient) -> None:
+async def test_unknown_provider_type_lists_valid_types(client: httpx.AsyncClient) -> None:
     body = {"name": "x", "type": "mainframe", "host": "h", "port": 1}
-    answer = await client.post("/resource/providers", json=body)
-    assert answer.json()["where"] == "type"
-    assert "docker" in answer.json()["hint"]
+    response = await client.post("/resource/providers", json=body)
+    assert response.json()["where"] == "type"
+    assert "docker" in response.json()["hint"]

@@ -1,24 +1,23 @@
-"""Workflows that do what a setting tells them, so that the command line can be seen in every situation."""
+"""Scripted workflows whose behavior is selected by an override, to exercise every CLI outcome."""
 
 from temporalio import workflow
 from temporalio.exceptions import ApplicationError
 
-from tests.unit.api.played import CertificateWatch
+from tests.unit.api.stub_workflows import CertificateWatch
 
 with workflow.unsafe.imports_passed_through():
     from iarnet.errors import InstanceExited, NothingToRun
+    from iarnet.models.deployment import ComponentProgress, DeploymentProgress
     from iarnet.models.instance import InstanceSpec
-    from iarnet.models.plan import Kept, Operation, Plan
-    from iarnet.models.reconciliation import Finding, ProviderReport, Reconciliation
+    from iarnet.models.plan import KeptInstance, Operation, Plan
+    from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcileRequest
     from iarnet.models.workflow_io import (
         AnalyzeRequest,
         AnalyzeResult,
         ChangeRequest,
         ChangeResult,
-        ComponentProgress,
         ImportRequest,
         ImportResult,
-        Progress,
     )
 
 COMMIT = "e" * 40
@@ -26,15 +25,15 @@ COMMIT = "e" * 40
 
 class Change:
     def __init__(self) -> None:
-        self._progress = Progress(app="none")
+        self._progress = DeploymentProgress(app="none")
 
     @workflow.query
-    def progress(self) -> Progress:
+    def progress(self) -> DeploymentProgress:
         return self._progress
 
     async def change(self, request: ChangeRequest) -> ChangeResult:
         web = ComponentProgress(component="web", phase="starting", detail="waiting for port 80")
-        self._progress = Progress(app=request.app, revision=2, step="deploying", components=(web,))
+        self._progress = DeploymentProgress(app=request.app, revision=2, step="deploying", components=(web,))
         how = request.settings.get("web.env.HOW", "")
         if how == "hang":
             await workflow.wait_condition(lambda: False)
@@ -93,7 +92,7 @@ class Analyze:
 
 
 @workflow.defn(name="PlanChange", sandboxed=False)
-class PlanOf:
+class PlanChange:
     @workflow.run
     async def run(self, request: ChangeRequest) -> Plan:
         spec = InstanceSpec(
@@ -116,7 +115,7 @@ class PlanOf:
             spec=spec,
             reason="new image",
         )
-        kept = Kept(instance="iarnet-shop-db-r1-0", component="db", provider_id="memory")
+        kept = KeptInstance(instance="iarnet-shop-db-r1-0", component="db", provider_id="memory")
         return Plan(
             app="shop",
             revision=2,
@@ -130,21 +129,21 @@ class PlanOf:
 
 @workflow.defn(name="Reconcile", sandboxed=False)
 class Reconcile:
-    """An orphan is removed; data can't be."""
+    """Remove an orphaned instance successfully, and fail to remove a volume."""
 
     @workflow.run
-    async def run(self, order: Reconciliation) -> ProviderReport:
-        orphan = Finding(
+    async def run(self, order: ReconcileRequest) -> ProviderDriftReport:
+        orphan = DriftFinding(
             kind="instance", name="iarnet-gone-web-r1-0", app="gone", action="remove", reason="gone is gone"
         )
-        data = Finding(kind="volume", name="db/data", app="gone", action="keep", reason="gone is gone")
+        data = DriftFinding(kind="volume", name="db/data", app="gone", action="keep", reason="gone is gone")
         if not order.dry_run:
             orphan = orphan.model_copy(update={"outcome": "done"})
         if order.remove_volumes:
-            failed = {} if order.dry_run else {"outcome": "failed", "problem": "in use by a stranger"}
+            failed = {} if order.dry_run else {"outcome": "failed", "problem": "in use by another container"}
             data = data.model_copy(update={"action": "remove", **failed})
-        return ProviderReport(provider_id=order.provider_id, findings=(orphan, data))
+        return ProviderDriftReport(provider_id=order.provider_id, findings=(orphan, data))
 
 
-# Where nothing takes the watch of a certificate, Temporal goes on to try, and complains in the logs of later tests.
-WORKFLOWS = [Deploy, Stop, Delete, Import, Analyze, PlanOf, Reconcile, CertificateWatch]
+# Without a worker for `CertificateWatch`, Temporal keeps retrying it and pollutes the logs of later tests.
+WORKFLOWS = [Deploy, Stop, Delete, Import, Analyze, PlanChange, Reconcile, CertificateWatch]

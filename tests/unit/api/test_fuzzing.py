@@ -1,4 +1,4 @@
-"""Whatever is sent to whatever route, the answer is never "something went wrong here"."""
+"""Fuzzing: no request to any route may cause an internal server error."""
 
 import json
 from typing import Any
@@ -58,30 +58,30 @@ HEADERS = st.sampled_from([{}, {"Last-Event-ID": "x"}, {"Last-Event-ID": "9" * 4
 
 @settings(max_examples=250, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=st.data())
-async def test_no_request_answers_500(app: FastAPI, client: httpx.AsyncClient, data: st.DataObject) -> None:
+async def test_no_request_returns_500(app: FastAPI, client: httpx.AsyncClient, data: st.DataObject) -> None:
     routes = sorted((m.upper(), path) for path, methods in app.openapi()["paths"].items() for m in methods)
     method, path = data.draw(st.sampled_from(routes))
-    answer = await client.request(
+    response = await client.request(
         method,
         _filled(path, data),
         params=data.draw(QUERIES),
         content=data.draw(BODIES),
         headers={"Content-Type": "application/json"} | data.draw(HEADERS),
     )
-    if answer.status_code == 503:
-        assert _code(answer) in ("PrerequisiteMissing", None), answer.text
+    if response.status_code == 503:
+        assert _code(response) in ("PrerequisiteMissing", None), response.text
         return
-    assert answer.status_code < 500, answer.text
-    if answer.status_code >= 400:
-        assert answer.headers["content-type"] == "application/problem+json"
-        assert answer.json()["detail"]
+    assert response.status_code < 500, response.text
+    if response.status_code >= 400:
+        assert response.headers["content-type"] == "application/problem+json"
+        assert response.json()["detail"]
 
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(path=TEXT, method=st.sampled_from(["GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS", "BREW"]))
-async def test_no_path_answers_500(client: httpx.AsyncClient, path: str, method: str) -> None:
-    answer = await client.request(method, "/" + quote(path, safe="/"))
-    assert answer.status_code < 500
+async def test_no_path_returns_500(client: httpx.AsyncClient, path: str, method: str) -> None:
+    response = await client.request(method, "/" + quote(path, safe="/"))
+    assert response.status_code < 500
 
 
 def _filled(path: str, data: st.DataObject) -> str:
@@ -89,6 +89,6 @@ def _filled(path: str, data: st.DataObject) -> str:
     return "/".join(parts)
 
 
-def _code(answer: httpx.Response) -> Any:
-    """None for the health route, which is no problem document."""
-    return answer.json().get("code")
+def _code(response: httpx.Response) -> Any:
+    """Return the error code, or None for the health route, which returns no problem document."""
+    return response.json().get("code")

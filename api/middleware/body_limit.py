@@ -1,0 +1,47 @@
+"""Middleware that limits the size of request bodies."""
+
+from dataclasses import dataclass
+
+from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from api.errors import problem_response
+from iarnet.errors import IarnetError, PayloadTooLarge
+
+MAX_BODY_BYTES = 1024 * 1024
+
+
+@dataclass(frozen=True)
+class BodyLimitMiddleware:
+    """ASGI middleware that rejects bodies over `limit` bytes, by `Content-Length` or while they stream in."""
+
+    app: ASGIApp
+    limit: int = MAX_BODY_BYTES
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Pass a request on, counting the bytes of its body."""
+        if scope["type"] != "http":
+            await self.app(scope, receive, send)
+            return
+        if self._content_length(scope) > self.limit:
+            await problem_response(self._too_large())(scope, receive, send)
+            return
+        received = 0
+
+        async def receive_counting() -> Message:
+            nonlocal received
+            message = await receive()
+            received += len(message.get("body", b""))
+            if received > self.limit:
+                raise HTTPException(413, self._too_large().message)
+            return message
+
+        await self.app(scope, receive_counting, send)
+
+    def _content_length(self, scope: Scope) -> int:
+        length = Headers(scope=scope).get("content-length", "0")
+        return int(length) if length.isdecimal() and len(length) < 20 else 0
+
+    def _too_large(self) -> IarnetError:
+        return PayloadTooLarge(f"The request body exceeds {self.limit} bytes.", hint="Send a smaller request body.")

@@ -1,0 +1,169 @@
+"""Routes that list the gateway's endpoints and manage weights and external endpoints."""
+
+import re
+from collections.abc import Sequence
+from functools import partial
+from typing import Annotated
+
+from fastapi import APIRouter, Query
+
+from api.deps import ContextDep, WriteLockDep
+from api.errors import error_responses
+from api.routes.gateway_updates import (
+    GATEWAY_WRITE_ERRORS,
+    AppFilterQuery,
+    apply_to_gateway,
+    check_app_exists,
+    require_gateway,
+)
+from api.schemas.requests import CreateEndpointBody, EndpointBody, PlainText
+from api.validation.routes import check_external_address, load_components, require_component
+from api.views.traffic import EXTERNAL_ENDPOINT_PREFIX, EndpointView, build_endpoint_views
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    GatewayError,
+    InvalidComponent,
+    NotFound,
+)
+from iarnet.gateway.base import Gateway
+from iarnet.models.base import Value
+from iarnet.models.traffic import Endpoint, EndpointLoad
+from iarnet.store.base import Store, TrafficRepository
+
+router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
+
+
+class EndpointList(Value):
+    """List of endpoints. `problem` explains why load figures are missing."""
+
+    endpoints: list[EndpointView]
+    problem: str = ""
+
+
+@router.get(
+    "/endpoints",
+    operation_id="listEndpoints",
+    summary="List endpoints",
+    responses=error_responses(NotFound),
+)
+async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> EndpointList:
+    """Return the gateway's endpoints with their health and load."""
+    await check_app_exists(context.store, app)
+    traffic = context.store.traffic
+    loads, problem = await _fetch_loads(context.gateway)
+    found = build_endpoint_views(await traffic.list_endpoints(app), await traffic.list_services(app), loads)
+    return EndpointList(endpoints=found, problem=problem)
+
+
+@router.post(
+    "/endpoints",
+    operation_id="addEndpoint",
+    summary="Add an external endpoint",
+    status_code=201,
+    responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent),
+)
+async def add_endpoint(body: CreateEndpointBody, context: ContextDep, write_lock: WriteLockDep) -> EndpointView:
+    """Add an external server to a component's load balancing.
+
+    The server must listen on the component's ports. It receives traffic until it is removed or the component is
+    stopped.
+    """
+    traffic = context.store.traffic
+    require_component(await load_components(context.store, body.app), body.component, "component")
+    services = await traffic.list_services()
+    check_external_address(body.address, services)
+    endpoints = await _build_external_endpoints(context.store, body)
+    if endpoints[0].instance in {e.instance for e in await traffic.list_endpoints(body.app)}:
+        hint = f"To change its weight, use PUT /api/v1/communication/endpoints/{endpoints[0].instance}."
+        raise AlreadyExists(f"Endpoint {body.address} already exists.", where=endpoints[0].instance, hint=hint)
+    undo = partial(traffic.delete_endpoint, endpoints[0].instance)
+    await apply_to_gateway(context, body.app, partial(_put_all, traffic, endpoints), undo)
+    return build_endpoint_views(endpoints, services, {})[0]
+
+
+@router.put(
+    "/endpoints/{instance}",
+    operation_id="changeEndpoint",
+    summary="Update an endpoint",
+    responses=error_responses(*GATEWAY_WRITE_ERRORS),
+)
+async def update_endpoint(
+    instance: PlainText, body: EndpointBody, context: ContextDep, write_lock: WriteLockDep
+) -> EndpointView:
+    """Set an endpoint's load-balancing weight."""
+    traffic = context.store.traffic
+    before = (await _find_endpoints(traffic, instance))[0]
+    write, undo = (partial(traffic.set_endpoint_weight, instance, w) for w in (body.weight, before.weight))
+    await apply_to_gateway(context, before.app, write, undo)
+    return build_endpoint_views(
+        await _find_endpoints(traffic, instance), await traffic.list_services(before.app), {}
+    )[0]
+
+
+@router.delete(
+    "/endpoints/{instance}",
+    operation_id="removeEndpoint",
+    summary="Remove an external endpoint",
+    status_code=204,
+    responses=error_responses(*GATEWAY_WRITE_ERRORS),
+)
+async def remove_endpoint(
+    instance: PlainText,
+    context: ContextDep,
+    within_s: Annotated[float, Query(ge=0, le=30, description="Drain timeout in seconds.")] = 10,
+) -> None:
+    """Drain an external endpoint, then delete it."""
+    traffic = context.store.traffic
+    found = (await _find_endpoints(traffic, instance))[0]
+    if not instance.startswith(EXTERNAL_ENDPOINT_PREFIX):
+        hint = f"Scale, stop or deploy {found.app!r} instead."
+        raise Conflict(
+            f"Endpoint {instance!r} is managed by the deployment and can't be removed by hand.",
+            where=instance,
+            hint=hint,
+        )
+    write, undo = (partial(traffic.set_endpoint_state, instance, state) for state in ("draining", found.state))
+    await apply_to_gateway(context, found.app, write, undo)
+    await require_gateway(context).drain(instance, within_s)
+
+
+async def _fetch_loads(gateway: Gateway | None) -> tuple[dict[str, EndpointLoad], str]:
+    if gateway is None:
+        return {}, "The gateway is disabled on this node."
+    try:
+        return {load.instance: load for load in await gateway.endpoint_loads()}, ""
+    except GatewayError as error:
+        return {}, error.message
+
+
+async def _build_external_endpoints(store: Store, body: CreateEndpointBody) -> list[Endpoint]:
+    """Return one endpoint per provider that serves the component, so that every gateway uses the server."""
+    services = await store.traffic.list_services(body.app)
+    providers = sorted({s.provider_id for s in services if s.component == body.component})
+    if not providers:
+        hint = "Deploy it first. A component that bypasses the gateway can't have external endpoints."
+        raise Conflict(f"Component {body.component!r} is not served by the gateway.", where="component", hint=hint)
+    digits = re.sub(r"[^0-9a-f]+", "-", body.address.exploded)
+    return [
+        Endpoint(
+            **body.model_dump(include={"app", "component", "weight"}),
+            instance=f"{EXTERNAL_ENDPOINT_PREFIX}{body.app}-{body.component}-{digits}",
+            provider_id=provider_id,
+            address=str(body.address),
+        )
+        for provider_id in providers
+    ]
+
+
+async def _put_all(traffic: TrafficRepository, endpoints: Sequence[Endpoint]) -> None:
+    for endpoint in endpoints:
+        await traffic.put_endpoint(endpoint)
+
+
+async def _find_endpoints(traffic: TrafficRepository, instance: str) -> list[Endpoint]:
+    found = [e for e in await traffic.list_endpoints() if e.instance == instance]
+    if not found:
+        hint = "List endpoints with `iarnet endpoints`."
+        raise NotFound(f"Endpoint {instance!r} not found.", where=instance, hint=hint)
+    return found

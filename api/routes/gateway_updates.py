@@ -1,0 +1,66 @@
+"""Atomic updates of the gateway's configuration, shared by the endpoint, route and domain APIs."""
+
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Annotated
+
+from fastapi import Query
+
+from api.context import ApiContext
+from iarnet.errors import (
+    Conflict,
+    GatewayRefused,
+    GatewayUnavailable,
+    IarnetError,
+    NotFound,
+    PrerequisiteMissing,
+)
+from iarnet.gateway.base import Gateway
+from iarnet.models.base import AppName
+from iarnet.store.base import Store
+
+GATEWAY_WRITE_ERRORS = (NotFound, Conflict, GatewayRefused, GatewayUnavailable, PrerequisiteMissing)
+StoreWrite = Callable[[], Awaitable[None]]
+_REFRESH_TIMEOUT_S = 3.0
+_UNDO_REFRESH_TIMEOUT_S = 0.5
+AppFilterQuery = Annotated[AppName | None, Query(description="Filter by application.")]
+
+
+async def apply_to_gateway(
+    context: ApiContext, app: str, write: StoreWrite, undo: StoreWrite, *, route: str = ""
+) -> None:
+    """Write a change to the store and refresh the gateway; undo the write if the refresh fails.
+
+    The timeout is shorter than a deployment's, because the caller is waiting and can retry. If the refresh after the
+    undo also fails, the gateway converges to the stored state later.
+
+    Raises:
+        GatewayRefused: The gateway rejected the configuration. `where` is `route`, if one is specified.
+        GatewayUnavailable: The gateway did not respond in time.
+        PrerequisiteMissing: The gateway is disabled.
+    """
+    gateway = require_gateway(context)
+    await write()
+    try:
+        await gateway.refresh(app, _REFRESH_TIMEOUT_S)
+    except IarnetError as error:
+        await undo()
+        with suppress(IarnetError):
+            await gateway.refresh(app, _UNDO_REFRESH_TIMEOUT_S)
+        if route and isinstance(error, GatewayRefused) and not error.where.startswith("gateway."):  # a config key
+            error.where = route
+        raise
+
+
+def require_gateway(context: ApiContext) -> Gateway:
+    """Return the node's gateway. Raises `PrerequisiteMissing` if it is disabled."""
+    if context.gateway is None:
+        hint = "Set `gateway.enabled` to true and restart the node."
+        raise PrerequisiteMissing("The gateway is disabled on this node.", where="gateway", hint=hint)
+    return context.gateway
+
+
+async def check_app_exists(store: Store, app: str | None) -> None:
+    """Raise `NotFound` if `app` is specified and does not exist."""
+    if app is not None:
+        await store.apps.get(app)

@@ -1,0 +1,41 @@
+"""Routes for an application's overrides, which apply without a commit."""
+
+from fastapi import APIRouter
+
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.schemas.requests import OverridesPatch
+from api.validation.references import check_secrets_exist
+from iarnet.analysis.overrides import validate_override_values
+from iarnet.errors import NotFound
+from iarnet.models.app import AppOverrides
+from iarnet.models.base import AppName
+
+router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
+
+
+@router.get("", operation_id="getSettings", summary="Get overrides")
+async def get_overrides(app: AppName, context: ContextDep) -> AppOverrides:
+    """Return an application's overrides. Secrets appear by name only."""
+    return (await context.store.apps.get(app)).settings
+
+
+@router.patch("", operation_id="patchSettings", summary="Update overrides")
+async def patch_overrides(app: AppName, patch: OverridesPatch, context: ContextDep) -> AppOverrides:
+    """Merge overrides for the next deployment. Setting a key's value clears its secret, and vice versa."""
+    old = (await context.store.apps.get(app)).settings
+    validate_override_values({key: value for key, value in patch.values.items() if value})
+    await check_secrets_exist(context.secrets, patch.secrets.values())
+    settings = AppOverrides(
+        values=_merge(old.values, patch.values, patch.secrets),
+        secrets=_merge(old.secrets, patch.secrets, patch.values),
+        observed={key: value for key, value in old.observed.items() if key not in patch.values},
+    )
+    await context.store.apps.set_overrides(app, settings)
+    return settings
+
+
+def _merge(old: dict[str, str], new: dict[str, str | None], other: dict[str, str | None]) -> dict[str, str]:
+    taken = {key for key, value in other.items() if value is not None}
+    merged = old | new
+    return {k: v for k, v in merged.items() if v is not None and (k not in taken or k in new)}

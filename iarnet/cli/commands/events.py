@@ -1,0 +1,41 @@
+"""The `show_events` command."""
+
+from collections.abc import Iterator
+from typing import Annotated, Any
+
+import typer
+from rich.text import Text
+
+from iarnet.cli.arguments import AppArgument, FollowOption, validate_app_name
+from iarnet.cli.output import sanitize_text
+from iarnet.cli.session import CliSession, get_session
+
+
+def show_events(
+    ctx: typer.Context,
+    app: AppArgument,
+    follow: FollowOption = False,
+    after: Annotated[int, typer.Option(metavar="ID", help="Show only events after this ID.", min=0)] = 0,
+) -> None:
+    """Show an application's events, oldest first.
+
+    With --json, print one JSON object per line.
+    """
+    session = get_session(ctx)
+    validate_app_name(app)
+    for event in _fetch_events(session, app, after, follow):
+        if session.output.json:
+            session.output.print_json_line(event)
+            continue
+        subject = "/".join(part for part in (event["app"], event["component"]) if part)
+        text = Text.assemble((event["time"], "dim"), "  ", (subject, "bold"), "  ", event["kind"], "  ")
+        session.output.out.print(text + Text(sanitize_text(event["message"])))
+
+
+def _fetch_events(session: CliSession, app: str, after: int, follow: bool) -> Iterator[dict[str, Any]]:
+    if follow:
+        yield from (data for name, data in session.client.follow("apps", app, "events", follow=True, after=after))
+        return
+    while page := session.client.get("apps", app, "events", after=after, limit=1000)["events"]:
+        yield from page
+        after = page[-1]["id"]

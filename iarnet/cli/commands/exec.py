@@ -1,0 +1,43 @@
+"""The `exec` command."""
+
+import sys
+from typing import Annotated
+
+import typer
+
+from iarnet.cli.arguments import AppArgument, ComponentArgument, validate_app_name, validate_component_name
+from iarnet.cli.session import get_session
+
+_EXEC_TIMEOUT_S = 3600.0
+
+
+def exec_command(
+    ctx: typer.Context,
+    app: AppArgument,
+    component: ComponentArgument,
+    command: Annotated[
+        list[str], typer.Argument(metavar="COMMAND...", help="Command and its arguments.", show_default=False)
+    ],
+    stdin: Annotated[bool, typer.Option("--stdin", "-i", help="Pass standard input to the command.")] = False,
+) -> None:
+    """Run a command in a component's instance.
+
+    Exits with the command's exit code. In a terminal, a TTY is allocated: `iarnet exec shop web sh`. All arguments
+    after COMPONENT belong to the command, so put global options before `exec`.
+    """
+    session = get_session(ctx)
+    path = ("apps", validate_app_name(app), "components", validate_component_name(component), "exec")
+    if command[0] == "--" and len(command) > 1:  # accept the `kubectl exec` syntax
+        command = command[1:]
+    if session.output.json:
+        result = session.client.post(*path, body={"command": command}, within_s=_EXEC_TIMEOUT_S)
+        session.output.print_json(result)
+        raise typer.Exit(result["exit_code"])
+    # Imported lazily: only this path needs the WebSocket library.
+    from iarnet.cli.terminal import attach_terminal
+
+    terminal = sys.stdin.isatty() and sys.stdout.isatty()
+    reads = stdin or terminal
+    body = {"command": command, "reads": reads, "terminal": terminal}
+    with session.client.open_websocket(*path, body=body) as connection:
+        raise typer.Exit(attach_terminal(connection, reads=reads, terminal=terminal))
