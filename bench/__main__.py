@@ -1,4 +1,4 @@
-"""`python -m bench [ROW ...] [--scale S]`: measure, and print the table. See bench/README.md."""
+"""`python -m bench [BENCHMARK ...] [--scale S]`: run benchmarks and print their results. See bench/README.md."""
 
 import argparse
 import asyncio
@@ -10,76 +10,81 @@ import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from bench.crash_recovery import resuming
-from bench.deploy_time import deploying
-from bench.failures import envoy_killed, instance_killed, node_killed
-from bench.gateway_scale import apps
-from bench.idle_connections import idle
-from bench.instance_restart import restarting
-from bench.load_generator import LoadProgram, load_program
-from bench.many_apps import many
-from bench.noop_import import reimporting
-from bench.operations import operations
+from bench import (
+    crash_recovery,
+    deploy_time,
+    gateway_failures,
+    gateway_scale,
+    idle_connections,
+    instance_restart,
+    many_apps,
+    noop_import,
+    operation_rate,
+    postgresql,
+    rolling_update,
+    route_updates,
+    throughput,
+    workflow_overhead,
+)
+from bench.load_generator import LoadGenerator, build_load_generator
 from bench.options import Options
-from bench.postgresql import servers
-from bench.report import Figure, table
-from bench.rolling_update import replacing
-from bench.route_updates import changes
-from bench.throughput import throughput
-from bench.workflow_overhead import durable
+from bench.report import BenchmarkResult, format_table
 from iarnet.runtime import gc_tuning
 from workers.temporal import log_forwarding
 
-Row = Callable[[LoadProgram, Path, Options], Awaitable[list[Figure]]]
+Benchmark = Callable[[LoadGenerator, Path, Options], Awaitable[list[BenchmarkResult]]]
 
-ROWS: dict[str, Row] = {
-    "throughput": throughput,
-    "changes": changes,
-    "instance": instance_killed,
-    "envoy": envoy_killed,
-    "node": node_killed,
-    "idle": idle,
-    "apps": apps,
-    "replacing": replacing,
-    "resuming": resuming,
-    "deploying": deploying,
-    "durable": durable,
-    "servers": servers,
-    "operations": operations,
-    "many": many,
-    "reimporting": reimporting,
-    "restarting": restarting,
+BENCHMARKS: dict[str, Benchmark] = {
+    "throughput": throughput.run,
+    "route_updates": route_updates.run,
+    "gateway_failures": gateway_failures.run,
+    "idle_connections": idle_connections.run,
+    "gateway_scale": gateway_scale.run,
+    "rolling_update": rolling_update.run,
+    "crash_recovery": crash_recovery.run,
+    "deploy_time": deploy_time.run,
+    "workflow_overhead": workflow_overhead.run,
+    "postgresql": postgresql.run,
+    "operation_rate": operation_rate.run,
+    "many_apps": many_apps.run,
+    "noop_import": noop_import.run,
+    "instance_restart": instance_restart.run,
 }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
-    parser.add_argument("rows", nargs="*", metavar="ROW", help=f"of {', '.join(ROWS)}; default: all")
-    parser.add_argument("--scale", type=float, default=1.0, help="share of the full size; 0.05 is a quick look")
-    given = parser.parse_args()
-    if unknown := set(given.rows) - ROWS.keys():
-        parser.error(f"no row is called {', '.join(sorted(unknown))}; there are {', '.join(ROWS)}")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # as Ctrl-C, so that nothing of it stays
-    # As a node does: some of them run in this process.
-    gc_tuning.settle()
-    log_forwarding.take_over()
-    print(asyncio.run(measure(given.rows or list(ROWS), Options(given.scale))))
+    parser.add_argument(
+        "benchmarks", nargs="*", metavar="BENCHMARK", help=f"any of {', '.join(BENCHMARKS)}; default: all"
+    )
+    parser.add_argument(
+        "--scale", type=float, default=1.0, help="fraction of the full workload; 0.05 is a smoke test"
+    )
+    args = parser.parse_args()
+    if unknown := set(args.benchmarks) - BENCHMARKS.keys():
+        parser.error(f"unknown benchmark {', '.join(sorted(unknown))}; choose from {', '.join(BENCHMARKS)}")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as on Ctrl-C
+    # Some benchmarks run a node in this process, so set it up as a node would.
+    gc_tuning.freeze_and_enable_gc()
+    log_forwarding.forward_core_logs()
+    print(asyncio.run(run_benchmarks(args.benchmarks or list(BENCHMARKS), Options(args.scale))))
 
 
-async def measure(rows: list[str], options: Options) -> str:
-    figures: list[Figure] = []
-    with tempfile.TemporaryDirectory(prefix="iarnet-bench-") as folder:
-        program = await load_program(Path(folder))
-        for row in rows:
-            print(f"{row} …  (load average {os.getloadavg()[0]:.1f})", flush=True)
-            place = Path(folder) / row
-            place.mkdir()
-            began = time.monotonic()
-            found = await ROWS[row](program, place, options)
-            print(f"{table(found)}\n  {time.monotonic() - began:.0f} s", flush=True)  # a later row may fail
-            figures += found
+async def run_benchmarks(names: list[str], options: Options) -> str:
+    results: list[BenchmarkResult] = []
+    with tempfile.TemporaryDirectory(prefix="iarnet-bench-") as directory:
+        generator = await build_load_generator(Path(directory))
+        for name in names:
+            print(f"{name} …  (load average {os.getloadavg()[0]:.1f})", flush=True)
+            work_dir = Path(directory) / name
+            work_dir.mkdir()
+            started_at = time.monotonic()
+            new_results = await BENCHMARKS[name](generator, work_dir, options)
+            # Print each table immediately, because a later benchmark may fail.
+            print(f"{format_table(new_results)}\n  {time.monotonic() - started_at:.0f} s", flush=True)
+            results += new_results
     machine = f"{os.cpu_count()} cores, {platform.system()} {platform.release()}, Python {platform.python_version()}"
-    return f"\n{machine}, load average at the end {os.getloadavg()[0]:.1f}\n\n{table(figures)}"
+    return f"\n{machine}, load average at the end {os.getloadavg()[0]:.1f}\n\n{format_table(results)}"
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What else the machine does meanwhile: on a small one it decides what is measured."""
+"""Measurement of CPU use by unrelated processes, which can dominate the results on a small machine."""
 
 import asyncio
 import os
@@ -7,45 +7,45 @@ import time
 
 import psutil
 
-_LOOK_S = 0.5
-_QUIET = 0.08
+_POLL_INTERVAL_S = 0.5
+_IDLE_FRACTION = 0.08
 
 
-class Others:
-    """From its making on: the share of all cores that processes which are not of this run have used."""
+class BackgroundLoad:
+    """Measures the fraction of all cores that unrelated processes have used since this object was created."""
 
     def __init__(self) -> None:
-        self._began = time.monotonic()
-        self._all, self._ours = _busy_s(), _our_s()
+        self._started_at = time.monotonic()
+        self._total_s, self._own_s = _machine_cpu_s(), _own_cpu_s()
 
-    def share(self) -> float:
-        theirs = (_busy_s() - self._all) - (_our_s() - self._ours)
-        return max(0.0, theirs / ((time.monotonic() - self._began) * (os.cpu_count() or 1)))
+    def fraction(self) -> float:
+        unrelated_s = (_machine_cpu_s() - self._total_s) - (_own_cpu_s() - self._own_s)
+        return max(0.0, unrelated_s / ((time.monotonic() - self._started_at) * (os.cpu_count() or 1)))
 
 
-async def quiet(within_s: float) -> None:
-    """Wait until the others do little, or the time is over."""
+async def wait_for_idle_machine(within_s: float) -> None:
+    """Wait until unrelated processes are nearly idle, or until the timeout expires."""
     deadline = time.monotonic() + within_s
     while time.monotonic() < deadline:
-        others = Others()
-        await asyncio.sleep(_LOOK_S)
-        if others.share() < _QUIET:
+        background = BackgroundLoad()
+        await asyncio.sleep(_POLL_INTERVAL_S)
+        if background.fraction() < _IDLE_FRACTION:
             return
 
 
-def _busy_s() -> float:
+def _machine_cpu_s() -> float:
     times = psutil.cpu_times()
     return float(times.user + times.nice + times.system + times.irq + times.softirq + times.steal)
 
 
-def _our_s() -> float:
-    """This process, its children, and those that have ended."""
+def _own_cpu_s() -> float:
+    """Return the CPU seconds of this process and its running and exited children."""
     used = [resource.getrusage(who) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)]
     running = 0.0
     for child in psutil.Process().children(recursive=True):
         try:
             times = child.cpu_times()
         except psutil.NoSuchProcess:
-            continue  # it counts as ended in a moment
+            continue  # it will be counted among the exited children
         running += times.user + times.system
     return sum(u.ru_utime + u.ru_stime for u in used) + running

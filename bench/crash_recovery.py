@@ -1,4 +1,4 @@
-"""How soon a node that was killed is at work again."""
+"""Benchmark: how soon a deployment resumes after the node is killed."""
 
 import asyncio
 import statistics
@@ -11,79 +11,85 @@ from pathlib import Path
 import docker
 import psutil
 
-from bench.engine import engine_url
-from bench.load_generator import LoadProgram
+from bench.docker_engine import engine_url
+from bench.load_generator import LoadGenerator
 from bench.options import Options
-from bench.report import Figure
+from bench.report import BenchmarkResult
 from tests.e2e.busybox import application, component, worker
-from tests.e2e.engine import at
-from tests.e2e.harness import InstalledNode, NodeProcess, node, until
-from tests.e2e.reviving import taken_up
+from tests.e2e.engine import find_container
+from tests.e2e.harness import InstalledNode, NodeProcess, run_node, until
+from tests.e2e.resume_time import measure_resume_s
 
 APP = "resumed"
-WAITING = f"iarnet-{APP}-second-r1-0"
-TIMES = 10
+WAITING_INSTANCE = f"iarnet-{APP}-second-r1-0"
+REPETITIONS = 10
 _STEADY_S = 6.0
-_GO = "sh -c 'while ! test -e /tmp/go; do sleep 0.1; done; exec httpd -f -p 8080 -h /tmp'"
+_WAIT_THEN_SERVE = "sh -c 'while ! test -e /tmp/go; do sleep 0.1; done; exec httpd -f -p 8080 -h /tmp'"
 
 
-async def resuming(program: LoadProgram, folder: Path, options: Options) -> list[Figure]:
-    return await asyncio.to_thread(_resuming, folder, options)
+async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
+    return await asyncio.to_thread(_measure, directory, options)
 
 
-def _resuming(folder: Path, options: Options) -> list[Figure]:
-    """Killed while the second of two components waits to become healthy."""
+def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
+    """Kill the node repeatedly while the second of two components is waiting to become healthy."""
     engine = docker.APIClient(base_url=engine_url(), version="auto")
     source = application(
-        folder / "repository", worker("first"), component("second", _GO, kind="web", ports="[8080]", needs="[first]")
+        directory / "repository",
+        worker("first"),
+        component("second", _WAIT_THEN_SERVE, kind="web", ports="[8080]", needs="[first]"),
     )
-    with node(folder / "node", engine_url(), kind=InstalledNode) as running:
+    with run_node(directory / "node", engine_url(), kind=InstalledNode) as running:
         running.ok("deploy", source.url, "--name", APP, "--detach")
-        until(lambda: running.instances(APP).get(WAITING), "the second one starts")
+        until(lambda: running.instances(APP).get(WAITING_INSTANCE), "the second component starts")
         before = running.containers(APP)
-        alone = [_killed(running) for _ in range(options.of(TIMES))]
-        by_hand = [_killed_with_all(running) for _ in range(options.of(TIMES))]
-        engine.exec_start(engine.exec_create(at(engine, WAITING), ["touch", "/tmp/go"])["Id"])
-        until(lambda: running.api("GET", f"/api/v1/apps/{APP}").json()["status"] == "running", "it ends well")
-        same = running.containers(APP) == before
-    imported = statistics.median(_imported() for _ in range(options.of(TIMES)))
+        supervised = [_kill_node(running) for _ in range(options.scaled(REPETITIONS))]
+        manual = [_kill_node_and_supervisor(running) for _ in range(options.scaled(REPETITIONS))]
+        engine.exec_start(engine.exec_create(find_container(engine, WAITING_INSTANCE), ["touch", "/tmp/go"])["Id"])
+        until(
+            lambda: running.api("GET", f"/api/v1/apps/{APP}").json()["status"] == "running", "the deployment succeeds"
+        )
+        containers_unchanged = running.containers(APP) == before
+    import_s = statistics.median(_import_time_s() for _ in range(options.scaled(REPETITIONS)))
     return [
-        _figure("the node killed during a deployment, {} times: the change goes on after", alone, same, ""),
-        _figure(
-            "... and with it what starts it again, {} times: the change goes on after a start by hand",
-            by_hand,
-            same,
-            f"importing its program: {imported:.2f} s",
+        _result(
+            "node killed during a deployment, {} times: time until it resumes", supervised, containers_unchanged, ""
+        ),
+        _result(
+            "… node and its supervisor killed, {} times: time until it resumes after a manual start",
+            manual,
+            containers_unchanged,
+            f"Python import time: {import_s:.2f} s",
         ),
     ]
 
 
-def _figure(what: str, seconds: list[float], same: bool, beside: str) -> Figure:
-    found = f"median {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s"
-    return Figure(
-        what.format(len(seconds)),
-        found if same else f"{found}; **containers have changed**",
+def _result(label: str, seconds: list[float], containers_unchanged: bool, baseline: str) -> BenchmarkResult:
+    value = f"median {statistics.median(seconds):.2f} s, max {max(seconds):.2f} s"
+    return BenchmarkResult(
+        label.format(len(seconds)),
+        value if containers_unchanged else f"{value}; **containers have changed**",
         "≤ 1.5 s",
-        beside,
-        met=max(seconds) <= 1.5 and same,
+        baseline,
+        met=max(seconds) <= 1.5 and containers_unchanged,
     )
 
 
-def _killed(running: NodeProcess) -> float:
-    time.sleep(_STEADY_S)  # what dies again and again is given a rest
-    began = datetime.now(UTC)
+def _kill_node(running: NodeProcess) -> float:
+    time.sleep(_STEADY_S)  # avoid the supervisor's crash-loop back-off
+    started_at = datetime.now(UTC)
     psutil.Process(running.pid).kill()
-    return taken_up(running, APP, began)
+    return measure_resume_s(running, APP, started_at)
 
 
-def _killed_with_all(running: NodeProcess) -> float:
+def _kill_node_and_supervisor(running: NodeProcess) -> float:
     running.kill()
-    began = datetime.now(UTC)
+    started_at = datetime.now(UTC)
     running.up()
-    return taken_up(running, APP, began)
+    return measure_resume_s(running, APP, started_at)
 
 
-def _imported() -> float:
-    began = time.monotonic()
+def _import_time_s() -> float:
+    started_at = time.monotonic()
     subprocess.run([sys.executable, "-c", "import iarnet.cli.main, workers.node"], check=True)
-    return time.monotonic() - began
+    return time.monotonic() - started_at

@@ -1,4 +1,4 @@
-"""A whole application brought up: by us, by the engine's own API in the best order, and by docker-compose."""
+"""Benchmark: time to deploy a whole app with IARNet, with optimally ordered Docker API calls, and with Compose."""
 
 import asyncio
 import shutil
@@ -15,27 +15,27 @@ from pathlib import Path
 
 import docker
 
-from bench.engine import engine_url
-from bench.load_generator import LoadProgram
+from bench.docker_engine import engine_url
+from bench.load_generator import LoadGenerator
 from bench.options import Options
-from bench.report import Figure
+from bench.report import BenchmarkResult
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import SERVE, application, component
-from tests.e2e.harness import InstalledNode, NodeProcess, node
+from tests.e2e.harness import InstalledNode, NodeProcess, run_node
 
 APP = "ladder"
 DEPTH = 4
-TIMES = 10
-PARALLEL = (2, 4, 8)
-TRIALS = 3
-"""Rounds after which only the quickest of the oracles goes on."""
-_READY_S = 30.0
+REPETITIONS = 10
+CONCURRENCY_LEVELS = (2, 4, 8)
+SELECTION_ROUNDS = 3
+"""Number of rounds after which only the fastest concurrency level of the Docker API baseline continues."""
+_READY_TIMEOUT_S = 30.0
 
-Graph = dict[str, tuple[str, ...]]
+DependencyGraph = dict[str, tuple[str, ...]]
 
 
-def ladder(count: int) -> Graph:
-    """Components in `DEPTH` layers, each of which needs two of the layer before."""
+def layered_graph(count: int) -> DependencyGraph:
+    """Return a graph of `DEPTH` layers in which each component depends on two of the previous layer."""
     width = count // DEPTH
     name = "c{}-{}".format
     return {
@@ -45,110 +45,112 @@ def ladder(count: int) -> Graph:
     }
 
 
-async def deploying(program: LoadProgram, folder: Path, options: Options) -> list[Figure]:
-    return await asyncio.to_thread(_deploying, folder, options)
+async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
+    return await asyncio.to_thread(_measure, directory, options)
 
 
-def _deploying(folder: Path, options: Options) -> list[Figure]:
-    """In turns, so that what else happens on the machine meets all of them."""
-    small, large = ladder(max(DEPTH, options.of(20))), ladder(max(DEPTH, options.of(100)))
-    figures = []
-    with node(folder / "node", engine_url(), kind=InstalledNode) as running:
+def _measure(directory: Path, options: Options) -> list[BenchmarkResult]:
+    """Interleave the methods, so that background load affects all of them equally."""
+    small, large = layered_graph(max(DEPTH, options.scaled(20))), layered_graph(max(DEPTH, options.scaled(100)))
+    results = []
+    with run_node(directory / "node", engine_url(), kind=InstalledNode) as running:
         for graph, goal in ((small, 1.10), (large, 1.05)):
-            figures += _compared(running, graph, folder / f"of-{len(graph)}", options.of(TIMES), goal)
-    return figures
+            results += _compare(running, graph, directory / f"of-{len(graph)}", options.scaled(REPETITIONS), goal)
+    return results
 
 
-def _compared(running: NodeProcess, graph: Graph, folder: Path, times: int, goal: float) -> list[Figure]:
+def _compare(
+    running: NodeProcess, graph: DependencyGraph, directory: Path, repetitions: int, goal: float
+) -> list[BenchmarkResult]:
     app = f"{APP}{len(graph)}"
-    running.ok("import", application(folder / "ours", *_described(graph)).url, "--name", app)
-    ways: dict[str, Callable[[], float]] = {"ours": lambda: _ours(running, app)}
-    oracles = {f"oracle, {n} at once": partial(_oracle, graph, n) for n in PARALLEL}
+    running.ok("import", application(directory / "iarnet", *_component_specs(graph)).url, "--name", app)
+    methods: dict[str, Callable[[], float]] = {"iarnet": lambda: _time_iarnet(running, app)}
+    baselines = {f"{n} concurrent calls": partial(_time_docker_api, graph, n) for n in CONCURRENCY_LEVELS}
     if with_compose := shutil.which("docker-compose") is not None and len(graph) <= 20:
-        ways["compose"] = lambda: _compose(graph, folder)
-    seconds: dict[str, list[float]] = {way: [] for way in ways | oracles}
-    _ours(running, app)  # the first plans, and finds out what images are
-    for done in range(1, times + 1):
-        for way, bring_up in (ways | oracles).items():
-            seconds[way].append(bring_up())
-        best = min(oracles, key=lambda way: statistics.median(seconds[way]))
-        if done == TRIALS:
-            oracles = {best: oracles[best]}
-    running.finished(running.api("DELETE", f"/api/v1/apps/{app}?keep_data=false"))
-    middle = {way: statistics.median(found) for way, found in seconds.items()}
-    ratio = middle["ours"] / middle[best]
-    what = f"{len(graph)} components, depth {DEPTH}, from the request until all are healthy, median of {times}"
-    figures = [
-        Figure(
-            what,
-            f"{middle['ours']:.2f} s, {ratio:.2f}×",
+        methods["compose"] = lambda: _time_compose(graph, directory)
+    seconds: dict[str, list[float]] = {method: [] for method in methods | baselines}
+    _time_iarnet(running, app)  # warm-up: the first deployment also resolves images
+    for done in range(1, repetitions + 1):
+        for method, deploy in (methods | baselines).items():
+            seconds[method].append(deploy())
+        best = min(baselines, key=lambda method: statistics.median(seconds[method]))
+        if done == SELECTION_ROUNDS:
+            baselines = {best: baselines[best]}
+    running.wait_for_run(running.api("DELETE", f"/api/v1/apps/{app}?keep_data=false"))
+    medians = {method: statistics.median(samples) for method, samples in seconds.items()}
+    ratio = medians["iarnet"] / medians[best]
+    label = f"{len(graph)} components, depth {DEPTH}, request to all healthy, median of {repetitions}"
+    results = [
+        BenchmarkResult(
+            label,
+            f"{medians['iarnet']:.2f} s, {ratio:.2f}×",
             f"≤ {goal:.2f}×",
-            f"the engine's API alone, {best}: {middle[best]:.2f} s",
+            f"Docker API directly, {best}: {medians[best]:.2f} s",
             met=ratio <= goal,
         )
     ]
     if with_compose:
-        faster = middle["compose"] / middle["ours"]
-        figures.append(
-            Figure(
-                what,
-                f"{middle['ours']:.2f} s, {faster:.2f}× as fast",
+        speedup = medians["compose"] / medians["iarnet"]
+        results.append(
+            BenchmarkResult(
+                label,
+                f"{medians['iarnet']:.2f} s, {speedup:.2f}× as fast",
                 "≥ 2× as fast",
-                f"docker-compose up -d with health conditions: {middle['compose']:.2f} s",
-                met=faster >= 2,
+                f"docker-compose up -d with health conditions: {medians['compose']:.2f} s",
+                met=speedup >= 2,
             )
         )
-    return figures
+    return results
 
 
-def _described(graph: Graph) -> list[tuple[str, str]]:
+def _component_specs(graph: DependencyGraph) -> list[tuple[str, str]]:
     return [
         component(name, SERVE, kind="web", ports="[8080]", publish="false", needs=f"[{', '.join(needs)}]")
         for name, needs in graph.items()
     ]
 
 
-def _ours(running: NodeProcess, app: str) -> float:
-    began = time.monotonic()
-    progress = running.finished(running.api("POST", f"/api/v1/apps/{app}/deploy", {}))
-    seconds = time.monotonic() - began
+def _time_iarnet(running: NodeProcess, app: str) -> float:
+    started_at = time.monotonic()
+    progress = running.wait_for_run(running.api("POST", f"/api/v1/apps/{app}/deploy", {}))
+    seconds = time.monotonic() - started_at
     assert progress["status"] == "succeeded", progress
-    running.finished(running.api("POST", f"/api/v1/apps/{app}/stop", {}))
+    running.wait_for_run(running.api("POST", f"/api/v1/apps/{app}/stop", {}))
     return seconds
 
 
-def _oracle(graph: Graph, at_once: int) -> float:
-    """Each container is made and started as soon as those that it needs answer on their port."""
+def _time_docker_api(graph: DependencyGraph, concurrency: int) -> float:
+    """Time the Docker API baseline: start each container as soon as its dependencies accept connections."""
     client = docker.APIClient(base_url=engine_url(), version="auto")
-    with _swept(client, f"oracle-{len(graph)}") as label, ThreadPoolExecutor(at_once) as pool:
-        began = time.monotonic()
+    with _cleanup_by_label(client, f"oracle-{len(graph)}") as label, ThreadPoolExecutor(concurrency) as pool:
+        started_at = time.monotonic()
         client.create_network(label, "bridge", labels={label: ""})
         order = TopologicalSorter(graph)
         order.prepare()
         starting: dict[Future[None], str] = {}
         while order.is_active():
-            starting |= {pool.submit(_started, client, label, name): name for name in order.get_ready()}
+            starting |= {pool.submit(_start_container, client, label, name): name for name in order.get_ready()}
             for each in wait(starting, return_when=FIRST_COMPLETED).done:
                 each.result()
                 order.done(starting.pop(each))
-        return time.monotonic() - began
+        return time.monotonic() - started_at
 
 
-def _started(client: docker.APIClient, label: str, name: str) -> None:
+def _start_container(client: docker.APIClient, label: str, name: str) -> None:
     aliases = {label: client.create_endpoint_config(aliases=[name])}
-    made = client.create_container(
+    container = client.create_container(
         IMAGE,
         ["sh", "-c", SERVE.removeprefix("sh -c '").removesuffix("'")],
         labels={label: ""},
         host_config=client.create_host_config(network_mode=label, mem_limit="16m", init=True),
         networking_config=client.create_networking_config(aliases),  # type: ignore[arg-type]
     )["Id"]
-    client.start(made)
-    (there,) = client.inspect_container(made)["NetworkSettings"]["Networks"].values()
-    deadline = time.monotonic() + _READY_S
+    client.start(container)
+    (network,) = client.inspect_container(container)["NetworkSettings"]["Networks"].values()
+    deadline = time.monotonic() + _READY_TIMEOUT_S
     while True:
         try:
-            socket.create_connection((there["IPAddress"], 8080), timeout=1).close()
+            socket.create_connection((network["IPAddress"], 8080), timeout=1).close()
             return
         except OSError:
             if time.monotonic() > deadline:
@@ -156,20 +158,20 @@ def _started(client: docker.APIClient, label: str, name: str) -> None:
             time.sleep(0.005)
 
 
-def _compose(graph: Graph, folder: Path) -> float:
-    file = folder / "docker-compose.yml"
+def _time_compose(graph: DependencyGraph, directory: Path) -> float:
+    file = directory / "docker-compose.yml"
     file.write_text(_compose_file(graph))
     argv = ["docker-compose", "--host", engine_url(), "-p", "iarnetbench", "-f", str(file)]
     try:
-        began = time.monotonic()
+        started_at = time.monotonic()
         subprocess.run([*argv, "up", "-d"], check=True, capture_output=True)
-        # It returns when the last layer is started; ours, when it is healthy.
-        return time.monotonic() - began
+        # Compose returns once the last layer has started, whereas IARNet waits until it is healthy.
+        return time.monotonic() - started_at
     finally:
         subprocess.run([*argv, "down", "-t", "1"], check=True, capture_output=True)
 
 
-def _compose_file(graph: Graph) -> str:
+def _compose_file(graph: DependencyGraph) -> str:
     common = [f"    image: {IMAGE}", f"    command: {SERVE}", "    init: true", "    mem_limit: 16m"]
     lines = ["services:"]
     for name, needs in graph.items():
@@ -181,7 +183,7 @@ def _compose_file(graph: Graph) -> str:
 
 
 @contextmanager
-def _swept(client: docker.APIClient, label: str) -> Iterator[str]:
+def _cleanup_by_label(client: docker.APIClient, label: str) -> Iterator[str]:
     try:
         yield label
     finally:

@@ -1,10 +1,12 @@
-"""`python -m bench.generated_images DIR [--only WORD] [--workers N]`: build what is generated for the projects
-in a folder, run it as hardened as a deployment does, and see whether it answers on its port.
+"""`python -m bench.generated_images DIR [--only PATTERN] [--workers N]`: test the generated Dockerfiles.
 
-What can be judged here are components with a generated recipe and a port, whose base images the engine has (in
-whatever version; `setup/machine.py images --all --toolchains` brings most), and that need neither a neighbour, nor a
-setting that only a person knows, nor packages from where nothing can be had. The others are counted, by reason, as
-are the corpora's own mistakes (`bench.corpora.known_broken`).
+Builds the generated image of each project in a directory, runs it with the same hardening as a deployment, and checks
+that it responds on its port.
+
+A component is scored if it has a generated Dockerfile and a port, the engine has some version of its base images
+(`setup/machine.py images --all --toolchains` provides most), and it needs no other component, no user-supplied
+environment variable and no unreachable package registry. The others are counted by reason, as are the projects in
+`bench.corpora.known_broken`.
 """
 
 import argparse
@@ -27,51 +29,54 @@ from typing import Any
 import docker
 import httpx
 
-from bench.corpora.case import Case
-from bench.corpora.discovery import found
-from bench.corpora.known_broken import MISTAKES
-from bench.engine import engine_url
-from bench.report import Figure, table
+from bench.corpora.case import CorpusCase
+from bench.corpora.discovery import discover_cases
+from bench.corpora.known_broken import KNOWN_BROKEN
+from bench.docker_engine import engine_url
+from bench.report import BenchmarkResult, format_table
 from iarnet.analysis.engine import analyze
-from iarnet.builds.build_log import Output
-from iarnet.builds.client import BuildEngine
-from iarnet.builds.context import RECIPE, exceptions, ignored_patterns, write_context
-from iarnet.builds.dockerfile_compat import adapt
+from iarnet.builds.build_log import BuildLog
+from iarnet.builds.buildkit import run_build
+from iarnet.builds.context import CONTEXT_DOCKERFILE, copy_source_exceptions, parse_dockerignore, write_build_context
+from iarnet.builds.dockerfile_compat import adapt_dockerfile
 from iarnet.errors import IarnetError
 from iarnet.models.analysis import Analysis
-from iarnet.models.component import HARMLESS_CAPABILITIES, Component
-from iarnet.sources.folder import FolderTree
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
+from iarnet.sources.directory_tree import DirectoryTree
 
 GOAL = 0.9
-_ANSWERS_WITHIN_S = 60.0
-_BUILT_WITHIN_S = 900
-_SAID = 40
+_PROBE_TIMEOUT_S = 60.0
+_BUILD_TIMEOUT_S = 900
+_LOG_TAIL_LINES = 40
 _VERSION = re.compile(r"\d[\d.]*")
-# What a build says where it is not the recipe that fails.
-_BEYOND = {
-    "out of reach": re.compile(
+# Build errors that are not caused by the generated Dockerfile.
+_EXTERNAL_ERRORS = {
+    "registry unreachable": re.compile(
         r"could not (?:resolve host|reach|connect)|ENOTFOUND|EAI_AGAIN|ECONNREFUSED|unknown ?host|name resolution"
         r"|name or service not known|connection refused|error sending request|dns error|connect(?:ion)? timed out"
-        # Poetry's words where an index has no JSON interface of its own.
+        # Poetry's message when an index has no JSON API.
         r"|unable to find installation candidates",
         re.IGNORECASE,
     ),
-    "wants the version that isn't here": re.compile(r"error code EBADENGINE|ERR_PNPM_UNSUPPORTED_ENGINE"),
+    "needs another runtime version": re.compile(r"error code EBADENGINE|ERR_PNPM_UNSUPPORTED_ENGINE"),
 }
 
 
 @dataclass(frozen=True)
-class Outcome:
-    """`step`: `answers`, or where it ended: `build`, `start`, `answer`; or why it isn't judged, in words."""
+class ImageResult:
+    """The result for one component.
+
+    `status` is `ok`, the stage that failed (`build`, `start` or `probe`), or the reason why it is not scored.
+    """
 
     name: str
-    step: str
-    said: str = ""
+    status: str
+    details: str = ""
 
 
 @dataclass(frozen=True)
 class _Engine:
-    """`images`: the tags it has. `network`: what builds reach their packages by."""
+    """A Docker client, the image tags that the engine has, and the network mode for builds."""
 
     client: Any
     images: frozenset[str]
@@ -80,141 +85,154 @@ class _Engine:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.generated_images", description=__doc__)
-    parser.add_argument("folder", type=Path, metavar="DIR")
-    parser.add_argument("--only", default="", help="projects whose name (CORPUS/NAME) has this pattern in it")
+    parser.add_argument("directory", type=Path, metavar="DIR")
+    parser.add_argument("--only", default="", help="only test projects whose CORPUS/NAME matches this regex")
     parser.add_argument("--workers", type=int, default=2)
-    parser.add_argument("--network", help="what builds reach their packages by, as in `builds.network`")
-    given = parser.parse_args()
+    parser.add_argument("--network", help="network mode for builds, as in `builds.network`")
+    args = parser.parse_args()
     client: Any = docker.from_env()
     images = frozenset(tag for image in client.images.list() for tag in image.tags)
-    engine = _Engine(client, images, given.network)
-    wanted = re.compile(given.only)
-    cases = [case for case in found(given.folder.resolve()) if wanted.search(f"{case.corpus}/{case.name}")]
-    outcomes: list[Outcome] = []
-    with ThreadPoolExecutor(given.workers) as pool:
-        for of_case in pool.map(partial(_judged, engine), cases):
-            outcomes += of_case
-            for outcome in of_case:
-                print(f"{outcome.step:10} {outcome.name}", *outcome.said.splitlines(), sep="\n    ", flush=True)
-    steps = Counter(outcome.step for outcome in outcomes)
-    judged = sum(steps[step] for step in ("answers", "build", "start", "answer"))
-    said = f"{steps['answers'] / max(1, judged):.1%} ({steps['answers']} of {judged})"
-    reasons = ", ".join(f"{count} {step}" for step, count in steps.most_common() if step != "answers")
+    engine = _Engine(client, images, args.network)
+    name_filter = re.compile(args.only)
+    cases = [
+        case for case in discover_cases(args.directory.resolve()) if name_filter.search(f"{case.corpus}/{case.name}")
+    ]
+    outcomes: list[ImageResult] = []
+    with ThreadPoolExecutor(args.workers) as pool:
+        for case_outcomes in pool.map(partial(_test_project, engine), cases):
+            outcomes += case_outcomes
+            for outcome in case_outcomes:
+                print(f"{outcome.status:10} {outcome.name}", *outcome.details.splitlines(), sep="\n    ", flush=True)
+    counts = Counter(outcome.status for outcome in outcomes)
+    scored = sum(counts[status] for status in ("ok", "build", "start", "probe"))
+    summary = f"{counts['ok'] / max(1, scored):.1%} ({counts['ok']} of {scored})"
+    reasons = ", ".join(f"{count} {status}" for status, count in counts.most_common() if status != "ok")
     print(f"\n{len(cases)} projects; {reasons}\n")
-    met = steps["answers"] >= GOAL * judged
-    print(table([Figure("generated images that build and answer", said, f"≥ {GOAL:.0%}", met=met)]))
+    met = counts["ok"] >= GOAL * scored
+    print(
+        format_table([BenchmarkResult("generated images that build and respond", summary, f"≥ {GOAL:.0%}", met=met)])
+    )
 
 
-def _judged(engine: _Engine, case: Case) -> list[Outcome]:
+def _test_project(engine: _Engine, case: CorpusCase) -> list[ImageResult]:
     name = f"{case.corpus}/{case.name}"
     try:
-        analysis = analyze(FolderTree(case.path))
+        analysis = analyze(DirectoryTree(case.path))
     except IarnetError as error:
-        return [Outcome(name, f"refused ({error.code})")]
-    return [_of_component(engine, case, analysis, component) for component in analysis.components]
+        return [ImageResult(name, f"analysis failed ({error.code})")]
+    return [_test_component(engine, case, analysis, component) for component in analysis.components]
 
 
-def _of_component(engine: _Engine, case: Case, analysis: Analysis, component: Component) -> Outcome:
+def _test_component(engine: _Engine, case: CorpusCase, analysis: Analysis, component: Component) -> ImageResult:
     project = f"{case.corpus}/{case.name}"
     name = f"{project}:{component.name}"
-    if reason := _beyond(analysis, component, engine.images):
-        return Outcome(name, reason)
-    if mistake := MISTAKES.get(name) or MISTAKES.get(project):
-        return Outcome(name, "the corpus's own mistake", mistake)
-    return _tried(engine, name, case.path, component)
+    if reason := _skip_reason(analysis, component, engine.images):
+        return ImageResult(name, reason)
+    if broken_reason := KNOWN_BROKEN.get(name) or KNOWN_BROKEN.get(project):
+        return ImageResult(name, "known broken", broken_reason)
+    return _build_and_probe(engine, name, case.path, component)
 
 
-def _beyond(analysis: Analysis, component: Component, here: frozenset[str]) -> str:
-    """Why it can't be judged here."""
+def _skip_reason(analysis: Analysis, component: Component, local_images: frozenset[str]) -> str:
+    """Return why the component can't be scored on this machine, or ""."""
     build = component.build
     if build is None or build.dockerfile_inline is None:
         return "not generated"
     if not component.ports:
-        return "without a port"
-    if not all(_bases(component, here).values()):
-        return "no such toolchain here"
+        return "no port"
+    if not all(_base_image_substitutes(component, local_images).values()):
+        return "base image unavailable"
     if any(edge.from_ == component.name for edge in analysis.edges):
-        return "needs a neighbour"
-    if any(setting.required and setting.value is None for setting in component.env):
-        return "needs a setting"
+        return "needs another component"
+    if any(variable.required and variable.value is None for variable in component.env):
+        return "needs an environment variable"
     return ""
 
 
-def _bases(component: Component, here: frozenset[str]) -> dict[str, str]:
-    """The base images that its recipe names, and what the engine has in their place: "" for nothing."""
-    recipe = component.build.dockerfile_inline if component.build else None
-    wanted = adapt(recipe or "", where=component.name, args={}, base_images={}).bases
-    return {base: base if base in here else _nearest(base, here) for base in wanted}
+def _base_image_substitutes(component: Component, local_images: frozenset[str]) -> dict[str, str]:
+    """Map each base image of the Dockerfile to its local substitute, or to "" if there is none."""
+    dockerfile = component.build.dockerfile_inline if component.build else None
+    bases = adapt_dockerfile(dockerfile or "", where=component.name, args={}, base_images={}).bases
+    return {base: base if base in local_images else _closest_image(base, local_images) for base in bases}
 
 
-def _nearest(base: str, here: frozenset[str]) -> str:
-    """The image of that name and kind (`-slim`, `-jre`) whose version is the closest."""
+def _closest_image(base: str, local_images: frozenset[str]) -> str:
+    """Return the local image with the same name and variant (`-slim`, `-jre`) and the closest version."""
     base = base if ":" in base else f"{base}:latest"
-    kind, version = _VERSION.sub("", base), _numbers(base)
-    alike = [tag for tag in here if _VERSION.sub("", tag) == kind]
-    return min(alike, key=lambda tag: [abs(a - b) for a, b in zip(version, _numbers(tag), strict=False)], default="")
+    kind, version = _VERSION.sub("", base), _version_numbers(base)
+    candidates = [tag for tag in local_images if _VERSION.sub("", tag) == kind]
+    return min(
+        candidates,
+        key=lambda tag: [abs(a - b) for a, b in zip(version, _version_numbers(tag), strict=False)],
+        default="",
+    )
 
 
-def _numbers(tag: str) -> list[int]:
+def _version_numbers(tag: str) -> list[int]:
     return [int(part) for version in _VERSION.findall(tag) for part in version.split(".") if part]
 
 
-def _tried(engine: _Engine, name: str, root: Path, component: Component) -> Outcome:
+def _build_and_probe(engine: _Engine, name: str, root: Path, component: Component) -> ImageResult:
     assert component.build
     tag = f"iarnet-bench-building:{secrets.token_hex(6)}"
     try:
-        recipe = adapt(
-            component.build.dockerfile_inline or "", where=name, args={}, base_images=_bases(component, engine.images)
+        dockerfile = adapt_dockerfile(
+            component.build.dockerfile_inline or "",
+            where=name,
+            args={},
+            base_images=_base_image_substitutes(component, engine.images),
         ).text
-        if problem := _built(engine, root / component.build.context, recipe, tag):
-            reason = next((reason for reason, words in _BEYOND.items() if words.search(problem)), "build")
-            return Outcome(name, reason, problem)
-        with _running(engine, tag, component, recipe) as container:
-            return _asked(container, name, component)
+        if problem := _build_image(engine, root / component.build.context, dockerfile, tag):
+            reason = next(
+                (reason for reason, pattern in _EXTERNAL_ERRORS.items() if pattern.search(problem)), "build"
+            )
+            return ImageResult(name, reason, problem)
+        with _run_container(engine, tag, component, dockerfile) as container:
+            return _probe_container(container, name, component)
     except docker.errors.APIError as error:
-        return Outcome(name, "start", str(error))
+        return ImageResult(name, "start", str(error))
     except TimeoutError:
-        return Outcome(name, "build", f"it is not built after {_BUILT_WITHIN_S} s")
+        return ImageResult(name, "build", f"build timed out after {_BUILD_TIMEOUT_S} s")
     finally:
         for image in engine.client.images.list(name=tag):
             engine.client.images.remove(image.id, force=True)
 
 
-def _built(engine: _Engine, folder: Path, recipe: str, tag: str) -> str:
-    """What went wrong."""
-    ignore = folder / ".dockerignore"
+def _build_image(engine: _Engine, directory: Path, dockerfile: str, tag: str) -> str:
+    """Build the image and return the error output, or "" on success."""
+    ignore = directory / ".dockerignore"
     archive, content = io.BytesIO(), io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w") as tar:
-        for path in sorted(folder.rglob("*")):
-            tar.add(path, str(path.relative_to(folder)), recursive=False, filter=_as_in_git)
+        for path in sorted(directory.rglob("*")):
+            tar.add(path, str(path.relative_to(directory)), recursive=False, filter=_normalize_like_git)
     archive.seek(0)
-    patterns = ignored_patterns(ignore.read_text() if ignore.is_file() else "")
-    patterns += exceptions(recipe) if patterns else []
-    write_context(archive, content, recipe=recipe, ignore=patterns, extra={}, mtime=time.time())
+    patterns = parse_dockerignore(ignore.read_text() if ignore.is_file() else "")
+    patterns += copy_source_exceptions(dockerfile) if patterns else []
+    write_build_context(archive, content, dockerfile=dockerfile, ignore=patterns, extra={}, mtime=time.time())
     content.seek(0)
-    output = Output(lambda line: None, redact=str)
-    how = {"tag": tag, "dockerfile": RECIPE, "network_mode": engine.network}
-    building = BuildEngine(engine_url()).build(content, output.hear, **how)
-    asyncio.run(asyncio.wait_for(building, _BUILT_WITHIN_S))
-    return "\n".join(output.end()) if output.error else ""
+    output = BuildLog(lambda line: None, redact=str)
+    build_options = {"tag": tag, "dockerfile": CONTEXT_DOCKERFILE, "network_mode": engine.network}
+    building = run_build(engine_url(), content, output.add_message, **build_options)
+    asyncio.run(asyncio.wait_for(building, _BUILD_TIMEOUT_S))
+    return "\n".join(output.finish()) if output.error else ""
 
 
-def _as_in_git(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
+def _normalize_like_git(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
     member.mode = 0o755 if member.isdir() or member.mode & 0o100 else 0o644
     member.uid = member.gid = 0
     return None if ".git" in member.name.split("/") else member
 
 
 @contextmanager
-def _running(engine: _Engine, tag: str, component: Component, recipe: str) -> Iterator[Any]:
+def _run_container(engine: _Engine, tag: str, component: Component, dockerfile: str) -> Iterator[Any]:
     container = engine.client.containers.run(
         tag,
         detach=True,
         cap_drop=["ALL"],
-        cap_add=[] if component.user or "\nUSER " in recipe else sorted(HARMLESS_CAPABILITIES),
+        cap_add=[] if component.user or "\nUSER " in dockerfile else sorted(UNPRIVILEGED_CAPABILITIES),
         security_opt=["no-new-privileges"],
         mem_limit=component.resources.memory_bytes,
-        environment={setting.name: setting.value for setting in component.env if setting.value is not None},
+        environment={variable.name: variable.value for variable in component.env if variable.value is not None},
         ports={f"{port.port}/tcp": ("127.0.0.1", None) for port in component.ports},
     )
     try:
@@ -223,32 +241,35 @@ def _running(engine: _Engine, tag: str, component: Component, recipe: str) -> It
         container.remove(force=True, v=True)
 
 
-def _asked(container: Any, name: str, component: Component) -> Outcome:
+def _probe_container(container: Any, name: str, component: Component) -> ImageResult:
     assert component.port
-    end = time.monotonic() + _ANSWERS_WITHIN_S
+    end = time.monotonic() + _PROBE_TIMEOUT_S
     while time.monotonic() < end:
         container.reload()
-        said = container.logs(tail=_SAID).decode(errors="replace")
+        logs = container.logs(tail=_LOG_TAIL_LINES).decode(errors="replace")
         if container.status == "exited":
-            # A program that has nothing more to do is none that could answer.
+            # A program that exits successfully is not a server.
             if container.attrs["State"]["ExitCode"] == 0:
-                return Outcome(name, "ends by itself")
-            return Outcome(name, "start", said or "it ended, and said nothing")
+                return ImageResult(name, "exits successfully")
+            return ImageResult(name, "start", logs or "exited without output")
         published = container.ports.get(f"{component.port.port}/tcp")
-        if published and _answers(int(published[0]["HostPort"]), component):
-            return Outcome(name, "answers")
+        if published and _is_responding(int(published[0]["HostPort"]), component):
+            return ImageResult(name, "ok")
         time.sleep(0.3)
-    return Outcome(name, "answer", f"nothing on {component.port.port}: {said}")
+    return ImageResult(name, "probe", f"no response on port {component.port.port}: {logs}")
 
 
-def _answers(port: int, component: Component) -> bool:
-    """Any answer will do: what is at `/` nobody has said. Through Docker's proxy a connection alone says nothing."""
+def _is_responding(port: int, component: Component) -> bool:
+    """Return whether the component responds. Any status below 500 counts, since the content of `/` is unknown.
+
+    A successful connection alone proves nothing, because Docker's userland proxy always accepts it.
+    """
     try:
         if component.port and component.port.protocol in ("tcp", "grpc"):
-            with socket.create_connection(("127.0.0.1", port), 5) as wire:
-                wire.settimeout(1)
+            with socket.create_connection(("127.0.0.1", port), 5) as connection:
+                connection.settimeout(1)
                 try:
-                    return wire.recv(1) != b""
+                    return connection.recv(1) != b""
                 except TimeoutError:
                     return True
         path = component.health.path if component.health and component.health.type == "http" else "/"

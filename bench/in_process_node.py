@@ -1,4 +1,4 @@
-"""A node in this process, on which applications cost nothing to run: what is left is what we cost."""
+"""An in-process node with the `memory` provider, so that benchmarks measure only IARNet's own overhead."""
 
 import json
 import time
@@ -13,77 +13,82 @@ import psutil
 from temporalio.client import Client
 
 from bench.gateway_fixture import cpu_s
-from iarnet.config.sections import DockerSettings, GatewaySettings, Git, Logging, Temporal
+from iarnet.config.sections import DockerSettings, GatewaySettings, GitSettings, LoggingSettings, TemporalSettings
 from iarnet.config.settings import Settings
 from iarnet.providers.memory.provider import MemoryProvider
-from workers.node import running
+from workers.node import run_node
 
 NODE = "bench"
-_WAIT_S = 300.0
-_OWN = Temporal(port=0, ui_port=0)
+_REQUEST_TIMEOUT_S = 300.0
+_EMBEDDED_TEMPORAL = TemporalSettings(port=0, ui_port=0)
 
 
 @dataclass
-class Calls:
-    """When the provider was first asked for the image of each instance: the first effect of a deployment."""
+class ProviderCallLog:
+    """Records the times of `ensure_image` calls, which are the first provider calls of a deployment."""
 
-    at: list[float] = field(default_factory=list)
+    times: list[float] = field(default_factory=list)
 
-    async def note(self, operation: str, name: str) -> None:
+    async def record(self, operation: str, name: str) -> None:
         if operation == "ensure_image":
-            self.at.append(time.monotonic())
+            self.times.append(time.monotonic())
 
 
 @dataclass(frozen=True)
-class Inside:
+class InProcessNode:
     http: httpx.AsyncClient
     client: Client
-    calls: Calls
+    calls: ProviderCallLog
     temporal: psutil.Process | None
 
-    async def ended(self, answer: httpx.Response) -> dict[str, Any]:
-        """The progress of a run that was accepted, once it has ended. It must have ended well."""
-        assert answer.status_code == 202, answer.text
-        async with self.http.stream("GET", f"{answer.json()['follow']}/events") as told:
+    async def wait_for_run(self, response: httpx.Response) -> dict[str, Any]:
+        """Wait for an accepted run to finish, assert that it succeeded, and return its progress."""
+        assert response.status_code == 202, response.text
+        async with self.http.stream("GET", f"{response.json()['follow']}/events") as events:
             event = ""
-            async for line in told.aiter_lines():
+            async for line in events.aiter_lines():
                 key, _, value = line.partition(": ")
                 if key == "data" and event == "done":
                     progress: dict[str, Any] = json.loads(value)["progress"]
                     assert progress["status"] == "succeeded", progress
                     return progress
                 event = value if key == "event" else event
-        raise AssertionError(f"not told to its end: {answer.json()}")
+        raise AssertionError(f"event stream ended early: {response.json()}")
 
-    async def imported(self, app: str, url: str) -> None:
-        await self.ended(await self.http.post("/api/v1/apps", json={"url": url, "name": app}))
+    async def import_app(self, app: str, url: str) -> None:
+        await self.wait_for_run(await self.http.post("/api/v1/apps", json={"url": url, "name": app}))
 
-    async def deployed(self, app: str) -> float:
-        """Seconds from the request until all of it is healthy, and it is recorded. It is stopped again."""
-        began = time.monotonic()
-        answer = await self.http.post(f"/api/v1/apps/{app}/deploy", json={"fetch": False})
-        await self.ended(answer)
-        seconds = time.monotonic() - began
-        await self.ended(await self.http.post(f"/api/v1/apps/{app}/stop", json={}))
+    async def time_deployment(self, app: str) -> float:
+        """Deploy and then stop the app. Return the seconds from the request until the deployment finished."""
+        started_at = time.monotonic()
+        response = await self.http.post(f"/api/v1/apps/{app}/deploy", json={"fetch": False})
+        await self.wait_for_run(response)
+        seconds = time.monotonic() - started_at
+        await self.wait_for_run(await self.http.post(f"/api/v1/apps/{app}/stop", json={}))
         return seconds
 
     async def history(self, app: str) -> tuple[int, int]:
-        """Events and bytes of a deployment of it: the last that Temporal lists, which takes it a moment."""
-        ended = f'WorkflowId = "change.{app}" AND WorkflowType = "DeployApp" AND ExecutionStatus = "Completed"'
-        last = await anext(self.client.list_workflows(ended, limit=1))
+        """Return the history length and size in bytes of the app's latest listed deployment.
+
+        Listing lags slightly.
+        """
+        query = f'WorkflowId = "change.{app}" AND WorkflowType = "DeployApp" AND ExecutionStatus = "Completed"'
+        last = await anext(self.client.list_workflows(query, limit=1))
         return last.history_length, last.raw_info.history_size_bytes
 
     def cpu_s(self) -> tuple[float, float]:
-        """Of this process, which asks as well, and of Temporal, if it is the node's own."""
+        """Return the CPU seconds of this process, including the client, and of the embedded Temporal server."""
         return cpu_s(psutil.Process()), cpu_s(self.temporal) if self.temporal else 0.0
 
 
 @asynccontextmanager
-async def inside(folder: Path, temporal: Temporal = _OWN, **given: Any) -> AsyncIterator[Inside]:
-    """With a Temporal and a store of its own, unless it is given others; `given` are settings."""
-    calls = Calls()
+async def run_in_process_node(
+    directory: Path, temporal: TemporalSettings = _EMBEDDED_TEMPORAL, **overrides: Any
+) -> AsyncIterator[InProcessNode]:
+    """Run a node with an embedded Temporal server and its own store, unless the arguments configure others."""
+    calls = ProviderCallLog()
     settings = Settings(
-        data_dir=folder / "data",
+        data_dir=directory / "data",
         node_name=NODE,
         mode="standalone",
         listen_addr="127.0.0.1:0",
@@ -91,19 +96,19 @@ async def inside(folder: Path, temporal: Temporal = _OWN, **given: Any) -> Async
         temporal=temporal,
         docker=DockerSettings(host="none"),
         gateway=GatewaySettings(enabled=False),
-        git=Git(allow_file=True),
-        logging=Logging(output=str(folder / "node.log")),
-        **given,
+        git=GitSettings(allow_file=True),
+        logging=LoggingSettings(output=str(directory / "node.log")),
+        **overrides,
     )
-    provider = MemoryProvider("memory", home=NODE, pause=calls.note)
+    provider = MemoryProvider("memory", home=NODE, pause=calls.record)
     async with AsyncExitStack() as stack:
-        node = await stack.enter_async_context(running(settings, beside=[provider]))
+        node = await stack.enter_async_context(run_node(settings, extra_providers=[provider]))
         headers = {"Authorization": f"Bearer {node.token}"}
-        http = httpx.AsyncClient(base_url=node.url, headers=headers, timeout=_WAIT_S)
+        http = httpx.AsyncClient(base_url=node.url, headers=headers, timeout=_REQUEST_TIMEOUT_S)
         await stack.enter_async_context(http)
         server = None
         if not temporal.address:
             server = json.loads((settings.data_dir / "temporal" / "temporal.json").read_text())
         address = f"127.0.0.1:{server['port']}" if server else temporal.address
         client = await Client.connect(address, namespace=temporal.namespace)
-        yield Inside(http, client, calls, psutil.Process(server["pid"]) if server else None)
+        yield InProcessNode(http, client, calls, psutil.Process(server["pid"]) if server else None)

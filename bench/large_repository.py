@@ -1,4 +1,4 @@
-"""A made repository of 80,000 files: how long its first analysis takes, and the next one of the same tree."""
+"""Analysis time of a generated repository of 80,000 files: the first time, and again when it is unchanged."""
 
 import asyncio
 import resource
@@ -11,56 +11,56 @@ from pathlib import Path
 
 from temporalio.testing import ActivityEnvironment
 
-from activities.analysis import Analyzing
-from bench.report import Figure
+from activities.analysis import AnalysisActivities
+from bench.report import BenchmarkResult
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltIn
+from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest
-from iarnet.sources.git import GitSources
-from iarnet.store.open import open_store
+from iarnet.sources.git import GitSourceStore
+from iarnet.store.factory import open_store
 
 FILES = 80_000
 ROUNDS = 5
 _SERVICES = 8
 
 
-def large() -> list[Figure]:
-    """As a node does it: from its object store into its database. CPU time, git's included; the best of several."""
-    with tempfile.TemporaryDirectory(prefix="iarnet-bench-") as folder:
-        return asyncio.run(_measured(Path(folder)))
+def measure_large_repository() -> list[BenchmarkResult]:
+    """Run the analysis activity as a node does. Report the best CPU time of several rounds, including Git's."""
+    with tempfile.TemporaryDirectory(prefix="iarnet-bench-") as directory:
+        return asyncio.run(_measure(Path(directory)))
 
 
-async def _measured(folder: Path) -> list[Figure]:
-    await asyncio.to_thread(_make, folder / "made.git")
-    sources = GitSources(folder / "sources", allow_file=True)
-    store = await open_store(f"sqlite:///{folder}/iarnet.db", lambda: datetime.now(UTC))
+async def _measure(directory: Path) -> list[BenchmarkResult]:
+    await asyncio.to_thread(_generate_repository, directory / "generated.git")
+    sources = GitSourceStore(directory / "sources", allow_file=True)
+    store = await open_store(f"sqlite:///{directory}/iarnet.db", lambda: datetime.now(UTC))
     try:
-        git = GitSource(url=f"file://{folder}/made.git", ref="main")
+        git = GitSource(url=f"file://{directory}/generated.git", ref="main")
         commit = await sources.resolve(git)
-        first, again = [], []
+        first, unchanged = [], []
         for number in range(ROUNDS):
             app = f"large{number}"
             await store.apps.create(app, git)
-            await store.facts.save_source(await sources.fetch(app, git, commit))
-            first.append(await _analyzed(Analyzing(store, BuiltIn(sources, analyze)), app))
-            again.append(await _analyzed(Analyzing(store, BuiltIn(sources, analyze)), app))
+            await store.revisions.save_source(await sources.fetch(app, git, commit))
+            first.append(await _time_analysis(AnalysisActivities(store, BuiltInAnalyzer(sources, analyze)), app))
+            unchanged.append(await _time_analysis(AnalysisActivities(store, BuiltInAnalyzer(sources, analyze)), app))
     finally:
         await store.aclose()
     return [
-        _figure(f"a repository of {FILES:,} files, first time", min(first), 0.3),
-        _figure("… and when it is unchanged", min(again), 0.02),
+        _result(f"a repository of {FILES:,} files, first time", min(first), 0.3),
+        _result("… unchanged", min(unchanged), 0.02),
     ]
 
 
-async def _analyzed(analyzing: Analyzing, app: str) -> float:
-    began = _cpu_s()
-    await ActivityEnvironment().run(analyzing.analyze_source, AnalyzeRequest(app=app))
-    return _cpu_s() - began
+async def _time_analysis(activities: AnalysisActivities, app: str) -> float:
+    started_at = _cpu_s()
+    await ActivityEnvironment().run(activities.analyze_source, AnalyzeRequest(app=app))
+    return _cpu_s() - started_at
 
 
-def _figure(measure: str, found_s: float, goal_s: float) -> Figure:
-    return Figure(measure, f"{found_s * 1000:.0f} ms", f"≤ {goal_s * 1000:.0f} ms", met=found_s <= goal_s)
+def _result(metric: str, value_s: float, goal_s: float) -> BenchmarkResult:
+    return BenchmarkResult(metric, f"{value_s * 1000:.0f} ms", f"≤ {goal_s * 1000:.0f} ms", met=value_s <= goal_s)
 
 
 def _cpu_s() -> float:
@@ -68,18 +68,18 @@ def _cpu_s() -> float:
     return time.process_time() + children.ru_utime + children.ru_stime
 
 
-def _make(repository: Path) -> None:
-    """A workspace of services beside many packages, of a folder for every twenty files."""
+def _generate_repository(repository: Path) -> None:
+    """Create a monorepo of a few services and many packages, with about twenty files per directory."""
     subprocess.run(["git", "init", "-q", "--bare", str(repository)], check=True)
     argv = ["git", "-C", str(repository), "fast-import", "--quiet"]
-    with subprocess.Popen(argv, stdin=subprocess.PIPE) as importing:
-        assert importing.stdin
-        importing.stdin.write(b"commit refs/heads/main\ncommitter a <a@example.org> 1700000000 +0000\ndata 1\nx\n")
+    with subprocess.Popen(argv, stdin=subprocess.PIPE) as fast_import:
+        assert fast_import.stdin
+        fast_import.stdin.write(b"commit refs/heads/main\ncommitter a <a@example.org> 1700000000 +0000\ndata 1\nx\n")
         for path, text in _files():
             content = text.encode()
-            importing.stdin.write(f"M 100644 inline {path}\ndata {len(content)}\n".encode() + content + b"\n")
-    if importing.returncode:
-        raise RuntimeError(f"git fast-import ended with {importing.returncode}")
+            fast_import.stdin.write(f"M 100644 inline {path}\ndata {len(content)}\n".encode() + content + b"\n")
+    if fast_import.returncode:
+        raise RuntimeError(f"git fast-import exited with code {fast_import.returncode}")
 
 
 def _files() -> Iterator[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""The load program: built once a run, then asked to make requests, to answer them, or to hold connections."""
+"""Wrapper for the Go load generator, which sends requests, serves them, or holds idle connections."""
 
 import asyncio
 import json
@@ -11,33 +11,37 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-SOURCE = Path(__file__).parent / "load"
+GO_SOURCE_DIR = Path(__file__).parent / "load"
 _RECORD = struct.Struct("<3q")
-_END_S = 5.0
-# By default whoever is woken interrupts who works: on a small machine the measured program would be stopped in the
-# middle of a request by the next one, which users elsewhere don't do.
-_WAITS_ITS_TURN = ("chrt", "--batch", "0")
-# Above the load program's own patience with one request.
-_LATE_S = 60.0
+_STOP_TIMEOUT_S = 5.0
+# Run under SCHED_BATCH. By default a waking process preempts the running one, so on a small machine each new request
+# would interrupt the measured process, which remote clients don't do.
+_SCHED_BATCH = ("chrt", "--batch", "0")
+# Longer than the load generator's own request timeout.
+_REPORT_GRACE_S = 60.0
 
 
 @dataclass(frozen=True)
-class Exchange:
-    """One request. Times are nanoseconds since the epoch; `by` is who answered, "" for a failure."""
+class RequestRecord:
+    """One request. Times are nanoseconds since the epoch; `backend` is the responder's name, or "" on failure."""
 
     sent: int
     ended: int
-    by: str
+    backend: str
 
 
 @dataclass(frozen=True)
-class Asked:
-    """`per_s` are answers a second, `ms` latencies by percentile, counted from when a request was due."""
+class LoadReport:
+    """The summary of a load run.
 
-    asked: int
+    `per_s` is the rate of successful responses, and `responses` counts them by backend. `ms` holds latency
+    percentiles, measured from each request's scheduled time.
+    """
+
+    requests: int
     per_s: float
     ms: dict[str, float]
-    answers: dict[str, int]
+    responses: dict[str, int]
     failed: int
     failures: list[dict[str, Any]]
 
@@ -46,111 +50,111 @@ class Asked:
 
 
 @dataclass(frozen=True)
-class LoadProgram:
+class LoadGenerator:
     path: Path
 
-    async def ask(
+    async def send_requests(
         self, to: str, *, seconds: float, rate: float = 0, connections: int = 64, path: str = "/", log: str = ""
-    ) -> Asked:
-        """Until the time is over. `rate` 0: each connection asks again as soon as it is answered."""
+    ) -> LoadReport:
+        """Send requests for `seconds`. With `rate` 0, each connection sends the next request as soon as it can."""
         async with (
-            self.asking(to, seconds=seconds, rate=rate, connections=connections, path=path, log=log) as asking,
-            asyncio.timeout(seconds + _LATE_S),
+            self.start_load(to, seconds=seconds, rate=rate, connections=connections, path=path, log=log) as load,
+            asyncio.timeout(seconds + _REPORT_GRACE_S),
         ):
-            return await asking.asked()
+            return await load.wait_for_report()
 
     @asynccontextmanager
-    async def asking(self, to: str, **options: Any) -> AsyncIterator["Asking"]:
-        """As `ask`, and to be ended before its time."""
+    async def start_load(self, to: str, **options: Any) -> AsyncIterator["RunningLoad"]:
+        """Start a load like `send_requests` in the background, so that it can be stopped early."""
         flags = {"to": to, "for": f"{options.pop('seconds')}s", **options}
-        async with self._run("ask", *(f"-{name}={value}" for name, value in flags.items())) as process:
-            yield Asking(process)
+        async with self._run("request", *(f"-{name}={value}" for name, value in flags.items())) as process:
+            yield RunningLoad(process)
 
     @asynccontextmanager
-    async def serving(self, *instances: str, after_ms: float = 0) -> AsyncIterator[Process]:
-        """One process that answers for these, each `name=address:port`, with their names."""
+    async def run_backends(self, *instances: str, after_ms: float = 0) -> AsyncIterator[Process]:
+        """Run one process that serves each `name=address:port` and responds with its name."""
         async with self._run("serve", f"-after={after_ms}ms", *instances) as process:
-            await _next(process)
+            await _read_message(process)
             yield process
 
     @asynccontextmanager
-    async def holding(self, to: str, *, connections: int, source: str) -> AsyncIterator["Held"]:
-        """Idle connections from the address `source`, each of which has been used once."""
+    async def hold_connections(self, to: str, *, connections: int, source: str) -> AsyncIterator["IdleConnections"]:
+        """Hold idle connections from the address `source`, each of which has served one request."""
         flags = {"to": to, "connections": connections, "from": source}
         async with self._run("hold", *(f"-{name}={value}" for name, value in flags.items())) as process:
-            yield Held(process, **await _next(process))
+            yield IdleConnections(process, **await _read_message(process))
 
     @asynccontextmanager
     async def _run(self, *arguments: str) -> AsyncIterator[Process]:
         process = await asyncio.create_subprocess_exec(
-            *_WAITS_ITS_TURN, self.path, *arguments, stdin=PIPE, stdout=PIPE, limit=1 << 26, start_new_session=True
+            *_SCHED_BATCH, self.path, *arguments, stdin=PIPE, stdout=PIPE, limit=1 << 26, start_new_session=True
         )
         try:
             yield process
         finally:
-            await ended(process)
+            await stop_process(process)
 
 
 @dataclass(frozen=True)
-class Asking:
+class RunningLoad:
     process: Process
 
-    async def asked(self) -> Asked:
-        """Once it has ended."""
-        found = await _next(self.process)
+    async def wait_for_report(self) -> LoadReport:
+        """Wait for the load to end and return its report."""
+        message = await _read_message(self.process)
         await self.process.wait()
-        return Asked(**{name: found[name] for name in Asked.__dataclass_fields__})
+        return LoadReport(**{name: message[name] for name in LoadReport.__dataclass_fields__})
 
-    async def stop(self) -> Asked:
+    async def stop(self) -> LoadReport:
         self.process.terminate()
-        return await self.asked()
+        return await self.wait_for_report()
 
 
 @dataclass(frozen=True)
-class Held:
-    """`problem` says why there are no more."""
+class IdleConnections:
+    """Idle connections held by the load generator. `problem` is the error that prevented opening more."""
 
     process: Process
     held: int
     problem: str
 
-    async def alive(self) -> tuple[int, str]:
-        """How many still answer, and what became of the first that does not; it ends them."""
+    async def count_alive(self) -> tuple[int, str]:
+        """Reuse and close each connection. Return how many still worked, and the first error."""
         assert self.process.stdin
         self.process.stdin.write(b"\n")
-        found = await _next(self.process)
+        message = await _read_message(self.process)
         await self.process.wait()
-        return int(found["alive"]), str(found["problem"])
+        return int(message["alive"]), str(message["problem"])
 
 
-async def load_program(folder: Path) -> LoadProgram:
+async def build_load_generator(directory: Path) -> LoadGenerator:
     go = shutil.which("go") or "/usr/local/go/bin/go"
-    path = folder / "load"
-    process = await asyncio.create_subprocess_exec(go, "build", "-o", path, ".", cwd=SOURCE)
+    path = directory / "load"
+    process = await asyncio.create_subprocess_exec(go, "build", "-o", path, ".", cwd=GO_SOURCE_DIR)
     if await process.wait():
-        raise SystemExit("The load program can't be built; Go 1.19 or later is needed.")
-    return LoadProgram(path)
+        raise SystemExit("Cannot build the load generator. Go 1.19 or later is required.")
+    return LoadGenerator(path)
 
 
-def exchanges(log: Path, answers: Iterable[str]) -> list[Exchange]:
-    """What `ask` has logged, in the order in which it was sent."""
-    names = [*sorted(answers), ""]  # -1 is a failure
-    return [Exchange(sent, ended, names[index]) for sent, ended, index in _RECORD.iter_unpack(log.read_bytes())]
+def read_request_log(log: Path, backends: Iterable[str]) -> list[RequestRecord]:
+    """Read a request log, in the order in which the requests were sent."""
+    names = [*sorted(backends), ""]  # -1 is a failure
+    return [RequestRecord(sent, ended, names[index]) for sent, ended, index in _RECORD.iter_unpack(log.read_bytes())]
 
 
-async def ended(process: Process) -> None:
+async def stop_process(process: Process) -> None:
     if process.returncode is None:
         process.terminate()
         try:
-            await asyncio.wait_for(process.wait(), _END_S)
+            await asyncio.wait_for(process.wait(), _STOP_TIMEOUT_S)
         except TimeoutError:
             process.kill()
             await process.wait()
 
 
-async def _next(process: Process) -> dict[str, Any]:
+async def _read_message(process: Process) -> dict[str, Any]:
     assert process.stdout
     if line := await process.stdout.readline():
-        found: dict[str, Any] = json.loads(line)
-        return found
-    raise SystemExit(f"The load program ended with {await process.wait()}; what it said is above.")
+        message: dict[str, Any] = json.loads(line)
+        return message
+    raise SystemExit(f"The load generator exited with code {await process.wait()}; see its output above.")

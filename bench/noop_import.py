@@ -1,4 +1,4 @@
-"""What it takes to find out that nothing has changed."""
+"""Benchmark: time to import and analyze a repository that has not changed."""
 
 import statistics
 import time
@@ -8,40 +8,40 @@ from pathlib import Path
 
 from temporalio.testing import ActivityEnvironment
 
-from activities.analysis import Analyzing
-from activities.sources import Sourcing
-from bench.gateway_fixture import clock, secrets
-from bench.load_generator import LoadProgram
+from activities.analysis import AnalysisActivities
+from activities.sources import SourceActivities
+from bench.gateway_fixture import clock, make_secret_store
+from bench.load_generator import LoadGenerator
 from bench.options import Options
-from bench.report import Figure, spread
+from bench.report import BenchmarkResult, format_latencies
 from iarnet.analysis.engine import analyze
-from iarnet.analysis_service.local import BuiltIn
-from iarnet.builds.unavailable import AbsentBuilder
+from iarnet.analysis_service.local import BuiltInAnalyzer
+from iarnet.builds.unavailable import UnavailableBuilder
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
-from iarnet.sources.git import GitSources
-from iarnet.sources.process import run
-from iarnet.store.open import open_store
+from iarnet.sources.git import GitSourceStore
+from iarnet.sources.process import run_process
+from iarnet.store.factory import open_store
 from tests.e2e.repository import example
 
 APP = "shop"
-TIMES = 50
+REPETITIONS = 50
 
 
-async def reimporting(program: LoadProgram, folder: Path, options: Options) -> list[Figure]:
-    repository = example(APP, folder)
-    async with _steps(folder, repository.url) as (sourcing, analyzing):
-        first = await _both(sourcing, analyzing)
+async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
+    repository = example(APP, directory)
+    async with _activities(directory, repository.url) as (source_activities, analysis_activities):
+        first = await _time_import_and_analysis(source_activities, analysis_activities)
         ms, git = [], []
-        for _ in range(options.of(TIMES)):
-            ms.append(await _both(sourcing, analyzing))
-            began = time.perf_counter()
-            await run(["git", "ls-remote", repository.url, "HEAD"], env={})
-            git.append(1000 * (time.perf_counter() - began))
+        for _ in range(options.scaled(REPETITIONS)):
+            ms.append(await _time_import_and_analysis(source_activities, analysis_activities))
+            started_at = time.perf_counter()
+            await run_process(["git", "ls-remote", repository.url, "HEAD"], env={})
+            git.append(1000 * (time.perf_counter() - started_at))
     return [
-        Figure(
-            f"`examples/{APP}` imported and analysed again, nothing changed, {len(ms)} times",
-            f"{spread(ms)}; the first time {first:.0f} ms",
+        BenchmarkResult(
+            f"`examples/{APP}` imported and analyzed again, unchanged, {len(ms)} times",
+            f"{format_latencies(ms)}; first run {first:.0f} ms",
             "≤ 20 ms",
             f"`git ls-remote` alone: {statistics.median(git):.1f} ms",
             met=statistics.median(ms) <= 20,
@@ -50,24 +50,26 @@ async def reimporting(program: LoadProgram, folder: Path, options: Options) -> l
 
 
 @asynccontextmanager
-async def _steps(folder: Path, url: str) -> AsyncIterator[tuple[Sourcing, Analyzing]]:
-    """The activities of a deployment, as a node has them."""
-    store = await open_store(f"sqlite:///{folder}/iarnet.db", clock)
+async def _activities(directory: Path, url: str) -> AsyncIterator[tuple[SourceActivities, AnalysisActivities]]:
+    """Yield the source and analysis activities, wired as on a node."""
+    store = await open_store(f"sqlite:///{directory}/iarnet.db", clock)
     try:
         await store.apps.create(APP, GitSource(url=url))
-        sources = GitSources(folder / "workspaces", allow_file=True)
+        sources = GitSourceStore(directory / "workspaces", allow_file=True)
         yield (
-            Sourcing(store, sources, secrets(), AbsentBuilder(), clock),
-            Analyzing(store, BuiltIn(sources, analyze)),
+            SourceActivities(store, sources, make_secret_store(), UnavailableBuilder(), clock),
+            AnalysisActivities(store, BuiltInAnalyzer(sources, analyze)),
         )
     finally:
         await store.aclose()
 
 
-async def _both(sourcing: Sourcing, analyzing: Analyzing) -> float:
-    """Milliseconds."""
+async def _time_import_and_analysis(
+    source_activities: SourceActivities, analysis_activities: AnalysisActivities
+) -> float:
+    """Return the milliseconds to import and analyze the app."""
     environment = ActivityEnvironment()
-    began = time.perf_counter()
-    imported = await environment.run(sourcing.import_source, ImportRequest(app=APP))
-    await environment.run(analyzing.analyze_source, AnalyzeRequest(app=APP, commit=imported.commit))
-    return 1000 * (time.perf_counter() - began)
+    started_at = time.perf_counter()
+    imported = await environment.run(source_activities.import_source, ImportRequest(app=APP))
+    await environment.run(analysis_activities.analyze_source, AnalyzeRequest(app=APP, commit=imported.commit))
+    return 1000 * (time.perf_counter() - started_at)

@@ -1,4 +1,4 @@
-"""The same node on an embedded Temporal, and on servers: Temporal, or Temporal and the store, on PostgreSQL."""
+"""Benchmark: a node with embedded Temporal, compared with Temporal, or Temporal and the store, on PostgreSQL."""
 
 import statistics
 import time
@@ -6,78 +6,88 @@ from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
 
-from bench.in_process_node import Inside, inside
-from bench.load_generator import LoadProgram
+from bench.in_process_node import InProcessNode, run_in_process_node
+from bench.load_generator import LoadGenerator
 from bench.options import Options
-from bench.report import Figure
-from bench.workflow_overhead import COMPONENTS, known
-from iarnet.config.sections import Temporal
-from tests.e2e.topology import Topology, topology
+from bench.report import BenchmarkResult
+from bench.workflow_overhead import COMPONENTS, import_test_app
+from iarnet.config.sections import TemporalSettings
+from tests.e2e.topology import Topology, run_topology
 
-TIMES = 10
+REPETITIONS = 10
 REQUESTS = 50
-_OURS = "embedded"
+_BASELINE = "embedded"
 
-Found = dict[str, list[float]]
-"""Milliseconds, by where the servers are."""
+TimingsBySetup = dict[str, list[float]]
+"""Timings in milliseconds, by server setup."""
 
 
-async def servers(program: LoadProgram, folder: Path, options: Options) -> list[Figure]:
-    """In turns, from one process: what else happens on the machine meets all of them."""
-    count = options.of(COMPONENTS)
-    with topology(folder, "none") as shared:
+async def run(generator: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
+    """Interleave the setups in one process, so that background load affects all of them equally."""
+    count = options.scaled(COMPONENTS)
+    with run_topology(directory, "none") as shared:
         async with AsyncExitStack() as stack:
-            nodes: dict[str, Inside] = {}
-            for name, given in _places(shared).items():
-                nodes[name] = await stack.enter_async_context(inside(folder / name.replace(" ", "-"), **given))
-                await known(nodes[name], folder / f"of {name}", "many", count)
-                await known(nodes[name], folder / f"of {name}", "one", 1)
-            each, _ = await _in_turns(nodes, "many", options.of(TIMES))
-            _, first = await _in_turns(nodes, "one", options.of(REQUESTS))
+            nodes: dict[str, InProcessNode] = {}
+            for name, overrides in _server_setups(shared).items():
+                nodes[name] = await stack.enter_async_context(
+                    run_in_process_node(directory / name.replace(" ", "-"), **overrides)
+                )
+                await import_test_app(nodes[name], directory / f"of {name}", "many", count)
+                await import_test_app(nodes[name], directory / f"of {name}", "one", 1)
+            per_app, _ = await _time_interleaved(nodes, "many", options.scaled(REPETITIONS))
+            _, first = await _time_interleaved(nodes, "one", options.scaled(REQUESTS))
     return [
-        *_compared(f"durable cost of a component, {count} components, median of {options.of(TIMES)}", each, count),
-        *_compared(f"request → first effect, p50 of {options.of(REQUESTS)}", first, 1),
+        *_compare(
+            f"workflow overhead per component, {count} components, median of {options.scaled(REPETITIONS)}",
+            per_app,
+            count,
+        ),
+        *_compare(f"request → first provider call, p50 of {options.scaled(REQUESTS)}", first, 1),
     ]
 
 
-def _places(shared: Topology) -> dict[str, dict[str, Any]]:
-    """PostgreSQL is one without `fsync`, as that of the tests; the embedded ones do not wait for the disk either."""
-    places: dict[str, dict[str, Any]] = {_OURS: {}}
-    for database, name in (("half", "Temporal on PostgreSQL"), ("whole", "the store there, too")):
-        one = shared.of_one(database)
-        temporal = Temporal(address=one["IARNET_TEMPORAL__ADDRESS"], namespace=one["IARNET_TEMPORAL__NAMESPACE"])
-        places[name] = {"temporal": temporal}
-        if database == "whole":
-            places[name]["database_url"] = one["IARNET_DATABASE_URL"]
-    return places
-
-
-async def _in_turns(nodes: dict[str, Inside], app: str, times: int) -> tuple[Found, Found]:
-    """Milliseconds until all is healthy, and until the first effect. The first time warms up."""
-    whole: Found = {name: [] for name in nodes}
-    first: Found = {name: [] for name in nodes}
-    for _ in range(times + 1):
-        for name, node in nodes.items():
-            node.calls.at.clear()
-            began = time.monotonic()
-            seconds = await node.deployed(app)
-            whole[name].append(1000 * seconds)
-            first[name].append(1000 * (node.calls.at[0] - began))
-    for ms in (*whole.values(), *first.values()):
-        ms.pop(0)
-    return whole, first
-
-
-def _compared(measure: str, found: Found, parts: int) -> list[Figure]:
-    middle = {name: statistics.median(ms) / parts for name, ms in found.items()}
-    return [
-        Figure(
-            f"{measure}: {name}",
-            f"{ms:.1f} ms, {ms / middle[_OURS]:.2f}×",
-            "≤ 1.5×",
-            f"{_OURS}: {middle[_OURS]:.1f} ms",
-            met=ms <= 1.5 * middle[_OURS],
+def _server_setups(shared: Topology) -> dict[str, dict[str, Any]]:
+    """Return each setup's node settings. PostgreSQL runs without `fsync`, as the embedded databases do."""
+    setups: dict[str, dict[str, Any]] = {_BASELINE: {}}
+    for database, name in (("half", "Temporal on PostgreSQL"), ("whole", "Temporal and store on PostgreSQL")):
+        environment = shared.isolated_settings(database)
+        temporal = TemporalSettings(
+            address=environment["IARNET_TEMPORAL__ADDRESS"], namespace=environment["IARNET_TEMPORAL__NAMESPACE"]
         )
-        for name, ms in middle.items()
-        if name != _OURS
+        setups[name] = {"temporal": temporal}
+        if database == "whole":
+            setups[name]["database_url"] = environment["IARNET_DATABASE_URL"]
+    return setups
+
+
+async def _time_interleaved(
+    nodes: dict[str, InProcessNode], app: str, repetitions: int
+) -> tuple[TimingsBySetup, TimingsBySetup]:
+    """Return the milliseconds until all is healthy, and until the first provider call, after one warm-up round."""
+    total: TimingsBySetup = {name: [] for name in nodes}
+    first: TimingsBySetup = {name: [] for name in nodes}
+    for _ in range(repetitions + 1):
+        for name, node in nodes.items():
+            node.calls.times.clear()
+            started_at = time.monotonic()
+            seconds = await node.time_deployment(app)
+            total[name].append(1000 * seconds)
+            first[name].append(1000 * (node.calls.times[0] - started_at))
+    for ms in (*total.values(), *first.values()):
+        ms.pop(0)
+    return total, first
+
+
+def _compare(metric: str, timings: TimingsBySetup, divisor: int) -> list[BenchmarkResult]:
+    medians = {name: statistics.median(ms) / divisor for name, ms in timings.items()}
+    return [
+        BenchmarkResult(
+            f"{metric}: {name}",
+            f"{ms:.1f} ms, {ms / medians[_BASELINE]:.2f}×",
+            "≤ 1.5×",
+            f"{_BASELINE}: {medians[_BASELINE]:.1f} ms",
+            met=ms <= 1.5 * medians[_BASELINE],
+        )
+        for name, ms in medians.items()
+        if name != _BASELINE
     ]

@@ -1,4 +1,4 @@
-"""What a measurement found, and the table of all."""
+"""Benchmark results and their formatting."""
 
 import statistics
 from collections.abc import Sequence
@@ -6,22 +6,22 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Figure:
-    """One row. `met` None: there is no goal to compare with."""
+class BenchmarkResult:
+    """One row of the results table. `met` is None if there is no goal."""
 
-    measure: str
-    found: str
+    metric: str
+    value: str
     goal: str = ""
-    yardstick: str = ""
+    baseline: str = ""
     met: bool | None = None
 
 
-def table(figures: Sequence[Figure]) -> str:
-    """Markdown."""
-    lines = ["| measure | found | yardstick, same run | goal | met |", "|---|---|---|---|---|"]
-    for f in figures:
-        met = {None: "", True: "yes", False: "**no**"}[f.met]
-        lines.append(f"| {f.measure} | {f.found} | {f.yardstick} | {f.goal} | {met} |")
+def format_table(results: Sequence[BenchmarkResult]) -> str:
+    """Format results as a Markdown table."""
+    lines = ["| metric | result | baseline (same run) | goal | met |", "|---|---|---|---|---|"]
+    for result in results:
+        met = {None: "", True: "yes", False: "**no**"}[result.met]
+        lines.append(f"| {result.metric} | {result.value} | {result.baseline} | {result.goal} | {met} |")
     return "\n".join(lines)
 
 
@@ -29,5 +29,6 @@ def p99(ms: Sequence[float]) -> float:
     return sorted(ms)[int(0.99 * (len(ms) - 1))]
 
 
-def spread(ms: Sequence[float]) -> str:
-    return f"p50 {statistics.median(ms):.1f} ms, p99 {p99(ms):.1f} ms, at most {max(ms):.1f} ms"
+def format_latencies(ms: Sequence[float]) -> str:
+    """Format the median, 99th percentile and maximum of timings in milliseconds."""
+    return f"p50 {statistics.median(ms):.1f} ms, p99 {p99(ms):.1f} ms, max {max(ms):.1f} ms"

@@ -1,4 +1,4 @@
-"""What Temporal itself takes: a workflow that does nothing but call an activity that does nothing."""
+"""The baseline for Temporal's own overhead: a workflow that only calls a no-op activity."""
 
 import time
 from collections.abc import AsyncIterator
@@ -14,29 +14,29 @@ _QUEUE = "bench"
 
 
 @activity.defn
-async def nothing() -> None:
+async def noop() -> None:
     pass
 
 
 @workflow.defn
-class InSequence:
+class SequentialNoops:
     @workflow.run
     async def run(self, count: int) -> None:
         for _ in range(count):
-            await workflow.execute_activity(nothing, start_to_close_timeout=timedelta(seconds=10))
+            await workflow.execute_activity(noop, start_to_close_timeout=timedelta(seconds=10))
 
 
 @asynccontextmanager
-async def working(client: Client) -> AsyncIterator[None]:
+async def run_baseline_worker(client: Client) -> AsyncIterator[None]:
     runner = UnsandboxedWorkflowRunner()
     async with Worker(
-        client, task_queue=_QUEUE, workflows=[InSequence], activities=[nothing], workflow_runner=runner
+        client, task_queue=_QUEUE, workflows=[SequentialNoops], activities=[noop], workflow_runner=runner
     ):
         yield
 
 
-async def in_sequence(client: Client, count: int) -> float:
-    """Seconds for so many activities, one after the other."""
-    began = time.monotonic()
-    await client.execute_workflow(InSequence.run, count, id=f"bench-{uuid4()}", task_queue=_QUEUE)
-    return time.monotonic() - began
+async def time_noop_activities(client: Client, count: int) -> float:
+    """Return the seconds that a workflow takes to run `count` no-op activities in sequence."""
+    started_at = time.monotonic()
+    await client.execute_workflow(SequentialNoops.run, count, id=f"bench-{uuid4()}", task_queue=_QUEUE)
+    return time.monotonic() - started_at

@@ -1,9 +1,10 @@
-"""`python -m chaos [KILLS] [--storm NAME] [--seed N]`: break things while deployments run, and note what was lost.
+"""`python -m chaos [FAULTS] [--scenario NAME] [--seed N]`: inject faults during deployments and report the damage.
 
-The storm `kills`, unless another is named: three of five on the `memory` provider, whose instances cost nothing, the
-others on a Docker engine, both at the same time. Exits with 1 when anything was lost, made twice, left behind or
-wrong. SIGTERM or Ctrl-C ends it early: what was begun is waited for, and the report says so. The report is kept in
-docs/reports/ when there were enough kills for it.
+The default scenario is `kills`. It runs three fifths of the faults against the `memory` provider, whose instances
+cost nothing, and the rest against a Docker engine, concurrently. The exit status is 1 if any change was lost or
+failed, or if there are duplicates, orphans or wrong final states. SIGTERM or Ctrl-C stops the run after the changes
+in progress, and the report is marked as unfinished. A finished run with enough faults writes its report to
+docs/reports/.
 """
 
 import argparse
@@ -16,56 +17,61 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
 from threading import Event
 
-from chaos.report import line, report
-from chaos.runner import Outcome, storm
-from chaos.scenarios import STORMS, WORLDS, Storm
+from chaos.report import progress_line, render_report
+from chaos.runner import ChaosResult, run_chaos
+from chaos.scenarios import ENVIRONMENTS, SCENARIOS, Scenario
 
 REPORTS = Path(__file__).parents[1] / "docs" / "reports"
-TELL_S = 15.0
+PROGRESS_INTERVAL_S = 15.0
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="make chaos", description=__doc__)
-    parser.add_argument("kills", nargs="?", type=int, help="as many as are enough for a report, unless given")
-    parser.add_argument("--storm", choices=STORMS, default="kills")
-    parser.add_argument("--seed", type=int, default=secrets.randbelow(1_000_000))
-    given = parser.parse_args()
-    chosen = STORMS[given.storm]
-    kills = given.kills or chosen.enough
-    print(f"{given.storm}: {kills} with seed {given.seed} …", flush=True)
-    outcomes = [Outcome(world, given.seed, int(kills * share)) for world, share in chosen.shares.items()]
-    _rage(chosen, outcomes)
-    text = report(chosen.about, outcomes)
+    parser.add_argument(
+        "faults", nargs="?", type=int, help="number of faults to inject (default: the minimum for a report)"
+    )
+    parser.add_argument("--scenario", choices=SCENARIOS, default="kills", help="default: kills")
+    parser.add_argument("--seed", type=int, default=secrets.randbelow(1_000_000), help="default: random")
+    args = parser.parse_args()
+    scenario = SCENARIOS[args.scenario]
+    fault_count = args.faults or scenario.min_faults
+    print(f"{args.scenario}: {fault_count} faults, seed {args.seed} …", flush=True)
+    outcomes = [
+        ChaosResult(environment, args.seed, int(fault_count * share))
+        for environment, share in scenario.shares.items()
+    ]
+    _run_all(scenario, outcomes)
+    text = render_report(scenario.description, outcomes)
     print(text)
-    if kills >= chosen.enough and all(outcome.finished for outcome in outcomes):
+    if fault_count >= scenario.min_faults and all(outcome.finished for outcome in outcomes):
         REPORTS.mkdir(exist_ok=True)
-        (REPORTS / chosen.report).write_text(text)
-    raise SystemExit(any(outcome.bad or not outcome.finished for outcome in outcomes))
+        (REPORTS / scenario.report).write_text(text)
+    raise SystemExit(any(outcome.violations or not outcome.finished for outcome in outcomes))
 
 
-def _rage(chosen: Storm, outcomes: list[Outcome]) -> None:
-    """In all of its worlds at once, until they are done or a signal comes; a line of each now and then."""
-    ended, began = Event(), time.monotonic()
+def _run_all(scenario: Scenario, outcomes: list[ChaosResult]) -> None:
+    """Run all environments concurrently until they finish or a signal arrives, printing progress periodically."""
+    stop, started = Event(), time.monotonic()
     for number in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(number, lambda *_: ended.set())
+        signal.signal(number, lambda *_: stop.set())
     with ThreadPoolExecutor(len(outcomes)) as pool:
-        worlds: list[Future[None]] = [pool.submit(_one, chosen, outcome, ended) for outcome in outcomes]
-        while wait(worlds, TELL_S).not_done:
+        futures: list[Future[None]] = [pool.submit(_run_environment, scenario, outcome, stop) for outcome in outcomes]
+        while wait(futures, PROGRESS_INTERVAL_S).not_done:
             for outcome in outcomes:
-                print(f"{time.monotonic() - began:5.0f} s  {line(outcome)}", flush=True)
-    for each in worlds:
-        each.result()
+                print(f"{time.monotonic() - started:5.0f} s  {progress_line(outcome)}", flush=True)
+    for future in futures:
+        future.result()
 
 
-def _one(chosen: Storm, outcome: Outcome, ended: Event) -> None:
-    """Logs and data are kept when something is not as it should be."""
-    folder = Path(tempfile.mkdtemp(prefix="iarnet-chaos-"))
-    with WORLDS[outcome.world](folder) as world:
-        storm(world, outcome, apps=chosen.apps, ended=ended)
-    if outcome.bad:
-        print(f"{outcome.world}: see {folder}", flush=True)
+def _run_environment(scenario: Scenario, outcome: ChaosResult, stop: Event) -> None:
+    """Run one environment. Its logs and data are kept if there are violations."""
+    directory = Path(tempfile.mkdtemp(prefix="iarnet-chaos-"))
+    with ENVIRONMENTS[outcome.environment](directory) as environment:
+        run_chaos(environment, outcome, apps=scenario.apps, stop=stop)
+    if outcome.violations:
+        print(f"{outcome.environment}: logs and data kept in {directory}", flush=True)
     else:
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
 
 
 if __name__ == "__main__":

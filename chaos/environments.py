@@ -1,4 +1,4 @@
-"""Where applications run, as it looks from outside of the node."""
+"""Chaos environments: a node with a provider, the faults to inject, and ways to observe the state from outside."""
 
 import sqlite3
 from collections.abc import Iterator, Sequence
@@ -9,68 +9,72 @@ from typing import Any, Protocol
 
 import docker
 
-from chaos import kills, memory
-from chaos.kills import Blow
-from chaos.node import WORLD, up
-from iarnet.providers.docker.spec import APP, COMPONENT, NAME, OWNER
+from chaos import memory_provider, process_faults
+from chaos.node import PROVIDER_SOCKET_VARIABLE, run_node
+from chaos.process_faults import Fault
+from iarnet.providers.docker.spec import APP_LABEL, COMPONENT_LABEL, NAME_LABEL, OWNER_LABEL
 from iarnet.providers.memory.provider import MemoryProvider
-from tests.contract.docker_engine import IMAGE, engine_url, swept
+from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
 from tests.e2e.harness import NodeProcess
 
-BACK_S = 120.0
-"""What was away for a while is used again by then."""
+RECOVERY_TIMEOUT_S = 120.0
+"""Time limit for the node to use a dependency again after an outage."""
 
 
 @dataclass(frozen=True)
-class Found:
-    """An instance. `word` is what it has in its environment."""
+class ObservedInstance:
+    """An instance as the provider reports it. `marker` is the value of its `WORD` environment variable."""
 
     name: str
     app: str
     component: str
     replica: int
-    word: str
+    marker: str
     running: bool
 
 
-class World(Protocol):
-    """`pause_s`: from when everything answers to the next blow, at least and at most."""
+class ChaosEnvironment(Protocol):
+    """An environment to inject faults into.
+
+    `pause_s` is the range of the pause between recovery and the next fault.
+    """
 
     name: str
     node: NodeProcess
-    blows: Sequence[Blow]
+    faults: Sequence[Fault]
     pause_s: tuple[float, float]
 
-    def found(self) -> list[Found]: ...
+    def list_instances(self) -> list[ObservedInstance]:
+        """Return the instances that exist on the provider."""
 
-    def others(self) -> list[tuple[str, str]]:
-        """App and name of everything else that was made for one, such as networks."""
+    def list_other_resources(self) -> list[tuple[str, str]]:
+        """Return `(app, name)` for every other resource of an application, such as networks and volumes."""
         ...
 
-    def rows(self, query: str) -> list[tuple[Any, ...]]:
-        """Of the store."""
+    def query_store(self, query: str) -> list[tuple[Any, ...]]:
+        """Run a query against the node's store."""
         ...
 
 
-class WithSqlite:
+class SqliteStoreMixin:
     node: NodeProcess
 
-    def rows(self, query: str) -> list[tuple[Any, ...]]:
+    def query_store(self, query: str) -> list[tuple[Any, ...]]:
         with sqlite3.connect(f"file:{self.node.data / 'iarnet.db'}?mode=ro", uri=True) as store:
             return store.execute(query).fetchall()
 
 
 @dataclass
-class MemoryWorld(WithSqlite):
+class MemoryEnvironment(SqliteStoreMixin):
     node: NodeProcess
     provider: MemoryProvider
-    blows: Sequence[Blow]
+    faults: Sequence[Fault]
     name: str = "memory"
     pause_s: tuple[float, float] = (0.1, 0.8)
 
-    def found(self) -> list[Found]:
+    def list_instances(self) -> list[ObservedInstance]:
         return [
-            Found(
+            ObservedInstance(
                 spec.name,
                 spec.app,
                 spec.component,
@@ -78,83 +82,90 @@ class MemoryWorld(WithSqlite):
                 next((env.value or "" for env in spec.env if env.name == "WORD"), ""),
                 instance.state == "running",
             )
-            for spec, instance in self.provider.all()
+            for spec, instance in self.provider.snapshot()
         ]
 
-    def others(self) -> list[tuple[str, str]]:
+    def list_other_resources(self) -> list[tuple[str, str]]:
         networks = [(app, f"network of {app}") for app in set(self.provider.networks)]
         return [*networks, *((volume.partition("/")[0], volume) for volume in set(self.provider.volumes))]
 
 
 @dataclass
-class DockerWorld(WithSqlite):
+class DockerEnvironment(SqliteStoreMixin):
     node: NodeProcess
     engine: docker.APIClient
-    blows: Sequence[Blow]
+    faults: Sequence[Fault]
     name: str = "Docker"
     pause_s: tuple[float, float] = (0.2, 2.0)
 
-    def found(self) -> list[Found]:
-        listed = self.engine.containers(all=True, filters={"label": [f"{OWNER}={self.node.owner}", NAME]})
-        return [self._described(each) for each in listed]
+    def list_instances(self) -> list[ObservedInstance]:
+        listed = self.engine.containers(all=True, filters={"label": [f"{OWNER_LABEL}={self.node.owner}", NAME_LABEL]})
+        return [self._observe(each) for each in listed]
 
-    def others(self) -> list[tuple[str, str]]:
-        mine = {"label": [f"{OWNER}={self.node.owner}", APP]}
-        networks = self.engine.networks(filters=mine)
-        volumes = self.engine.volumes(filters=mine)["Volumes"] or ()
-        return [(each["Labels"][APP], each["Name"]) for each in (*networks, *volumes)]
+    def list_other_resources(self) -> list[tuple[str, str]]:
+        filters = {"label": [f"{OWNER_LABEL}={self.node.owner}", APP_LABEL]}
+        networks = self.engine.networks(filters=filters)
+        volumes = self.engine.volumes(filters=filters)["Volumes"] or ()
+        return [(each["Labels"][APP_LABEL], each["Name"]) for each in (*networks, *volumes)]
 
-    def _described(self, container: dict[str, Any]) -> Found:
+    def _observe(self, container: dict[str, Any]) -> ObservedInstance:
         labels = container["Labels"]
         environment = self.engine.inspect_container(container["Id"])["Config"]["Env"]
-        word = next((entry.removeprefix("WORD=") for entry in environment if entry.startswith("WORD=")), "")
-        replica = int(labels[NAME].rpartition("-")[2])
-        return Found(labels[NAME], labels[APP], labels[COMPONENT], replica, word, container["State"] == "running")
+        marker = next((entry.removeprefix("WORD=") for entry in environment if entry.startswith("WORD=")), "")
+        replica = int(labels[NAME_LABEL].rpartition("-")[2])
+        return ObservedInstance(
+            labels[NAME_LABEL],
+            labels[APP_LABEL],
+            labels[COMPONENT_LABEL],
+            replica,
+            marker,
+            container["State"] == "running",
+        )
 
 
-def with_memory(folder: Path, **extra: str) -> NodeProcess:
-    """A node that has the `memory` provider instead of an engine."""
-    settings = {"IARNET_GATEWAY__ENABLED": "false", WORLD: str(folder / "world.sock")}
-    return NodeProcess(folder / "node", "none", extra=settings | extra, run=up)
+def create_memory_node(directory: Path, **extra: str) -> NodeProcess:
+    """Return a node process, not yet started, that uses the `memory` provider instead of an engine."""
+    variables = {"IARNET_GATEWAY__ENABLED": "false", PROVIDER_SOCKET_VARIABLE: str(directory / "provider.sock")}
+    return NodeProcess(directory / "node", "none", extra=variables | extra, run=run_node)
 
 
 @contextmanager
-def playing(made: NodeProcess) -> Iterator[MemoryProvider]:
-    """That node is up, and what it runs outlives it."""
-    with memory.world(Path(made.extra[WORLD])) as provider:
+def run_memory_node(process: NodeProcess) -> Iterator[MemoryProvider]:
+    """Start the node and its out-of-process provider, whose instances survive kills of the node."""
+    with memory_provider.serve_memory_provider(Path(process.extra[PROVIDER_SOCKET_VARIABLE])) as provider:
         try:
-            made.up()
+            process.up()
             yield provider
         finally:
-            made.end()
+            process.cleanup()
 
 
 @contextmanager
-def in_memory(folder: Path) -> Iterator[MemoryWorld]:
-    made = with_memory(folder)
-    with playing(made) as provider:
-        yield MemoryWorld(made, provider, kills.of_node(made))
+def memory_environment(directory: Path) -> Iterator[MemoryEnvironment]:
+    process = create_memory_node(directory)
+    with run_memory_node(process) as provider:
+        yield MemoryEnvironment(process, provider, process_faults.node_faults(process))
 
 
 @contextmanager
-def on_docker(folder: Path) -> Iterator[DockerWorld]:
+def docker_environment(directory: Path) -> Iterator[DockerEnvironment]:
     url = engine_url()
-    made = NodeProcess(folder / "node", url)
-    with swept(url, made.name) as engine:
+    process = NodeProcess(directory / "node", url)
+    with sweeping_client(url, process.name) as engine:
         try:
-            made.up()
-            yield DockerWorld(made, engine, kills.of_node(made))
+            process.up()
+            yield DockerEnvironment(process, engine, process_faults.node_faults(process))
         finally:
-            made.end()
+            process.cleanup()
 
 
-def reaches(made: NodeProcess, provider: str) -> bool:
-    """Whether the node gets an answer of it now."""
-    tested = made.api("POST", f"/api/v1/providers/{provider}/test")
-    return bool(tested.is_success and tested.json()["reachable"])
+def is_provider_reachable(process: NodeProcess, provider: str) -> bool:
+    """Return whether the node can reach the provider now."""
+    response = process.api("POST", f"/api/v1/providers/{provider}/test")
+    return bool(response.is_success and response.json()["reachable"])
 
 
-DESCRIBED = f"""components:
+APP_MANIFEST = f"""components:
   front:
     image: {IMAGE}
     command: httpd -f -p 8080 -h /etc

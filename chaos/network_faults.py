@@ -1,4 +1,4 @@
-"""An engine elsewhere, and a way there that breaks, or on which nothing arrives any more."""
+"""Network faults: the connection to a remote engine is cut or stalls."""
 
 import contextlib
 import socket
@@ -11,78 +11,91 @@ from pathlib import Path
 from random import Random
 from threading import Event
 
-from chaos.environments import BACK_S, DockerWorld, reaches
-from chaos.kills import Blow, node
-from tests.contract.docker_engine import engine_url, swept
-from tests.e2e.cut_engine import Way
+from chaos.environments import RECOVERY_TIMEOUT_S, DockerEnvironment, is_provider_reachable
+from chaos.process_faults import Fault, kill_node
+from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.harness import NodeProcess, until
+from tests.e2e.socket_proxy import SocketProxy
 
-FAR = "far"
-_BROKEN_S = (0.2, 8.0)
-_SILENT_S = (0.2, 12.0)
+REMOTE_PROVIDER_ID = "remote"
+_CUT_DURATION_S = (0.2, 8.0)
+_STALL_DURATION_S = (0.2, 12.0)
 
 
-class Wire(Way):
-    """While it is silent, who has connected hears nothing, and neither does the engine."""
+class StallingProxy(SocketProxy):
+    """A proxy that can stall: while `forwarding` is clear, connections stay open but no data passes either way."""
 
     def __init__(self, engine: str, path: Path) -> None:
         super().__init__(engine, path)
-        self.passes = Event()
-        self.passes.set()
+        self.forwarding = Event()
+        self.forwarding.set()
 
-    def _carry(self, source: socket.socket, target: socket.socket) -> None:
+    def _forward(self, source: socket.socket, target: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
-                self.passes.wait()
+                self.forwarding.wait()
                 target.sendall(data)
-            self.passes.wait()
+            self.forwarding.wait()
             target.shutdown(socket.SHUT_WR)
 
 
 @contextmanager
-def on_far_engine(folder: Path) -> Iterator[DockerWorld]:
-    """The node has none of its own."""
+def remote_engine_environment(directory: Path) -> Iterator[DockerEnvironment]:
+    """Yield an environment whose node has no local engine and reaches a registered one through the proxy."""
     url = engine_url()
-    made = NodeProcess(folder / "node", "none", extra={"IARNET_GATEWAY__ENABLED": "false"})
-    with tempfile.TemporaryDirectory(prefix="wire-") as short, swept(url, made.name) as engine:
-        wire = Wire(url.removeprefix("unix://"), Path(short) / "docker.sock")
-        wire.restore()
+    process = NodeProcess(directory / "node", "none", extra={"IARNET_GATEWAY__ENABLED": "false"})
+    with (
+        tempfile.TemporaryDirectory(prefix="proxy-") as short_directory,
+        sweeping_client(url, process.name) as engine,
+    ):
+        proxy = StallingProxy(url.removeprefix("unix://"), Path(short_directory) / "docker.sock")
+        proxy.restore()
         try:
-            made.up()
-            there = {"id": FAR, "name": FAR, "type": "docker", "url": wire.url, "config": {"gateway": "false"}}
-            added = made.api("POST", "/api/v1/providers", there)
-            assert added.is_success, added.text
-            yield DockerWorld(made, engine, _blows(made, wire), name="network", pause_s=(1.0, 8.0))
+            process.up()
+            registration = {
+                "id": REMOTE_PROVIDER_ID,
+                "name": REMOTE_PROVIDER_ID,
+                "type": "docker",
+                "url": proxy.url,
+                "config": {"gateway": "false"},
+            }
+            response = process.api("POST", "/api/v1/providers", registration)
+            assert response.is_success, response.text
+            yield DockerEnvironment(process, engine, _faults(process, proxy), name="network", pause_s=(1.0, 8.0))
         finally:
-            made.end()
-            wire.passes.set()
-            wire.cut()
+            process.cleanup()
+            proxy.forwarding.set()
+            proxy.cut()
 
 
-def _blows(made: NodeProcess, wire: Wire) -> tuple[Blow, ...]:
+def _faults(process: NodeProcess, proxy: StallingProxy) -> tuple[Fault, ...]:
     return (
-        Blow("connection cut", 2, partial(_cut, made, wire)),
-        Blow("connection silent", 2, partial(_silence, made, wire)),
-        Blow("node", 1, partial(node, made)),
+        Fault("connection cut", 2, partial(_cut_connection, process, proxy)),
+        Fault("connection stalled", 2, partial(_stall_connection, process, proxy)),
+        Fault("node", 1, partial(kill_node, process)),
     )
 
 
-def _cut(made: NodeProcess, wire: Wire, random: Random) -> float:
-    """Seconds from when the way is there again."""
-    wire.cut()
-    time.sleep(random.uniform(*_BROKEN_S))
-    wire.restore()
-    return _back(made)
+def _cut_connection(process: NodeProcess, proxy: StallingProxy, random: Random) -> float:
+    """Cut the connection for a random time. Return the seconds from restoring it until the engine is reachable."""
+    proxy.cut()
+    time.sleep(random.uniform(*_CUT_DURATION_S))
+    proxy.restore()
+    return _wait_for_recovery(process)
 
 
-def _silence(made: NodeProcess, wire: Wire, random: Random) -> float:
-    wire.passes.clear()
-    time.sleep(random.uniform(*_SILENT_S))
-    wire.passes.set()
-    return _back(made)
+def _stall_connection(process: NodeProcess, proxy: StallingProxy, random: Random) -> float:
+    proxy.forwarding.clear()
+    time.sleep(random.uniform(*_STALL_DURATION_S))
+    proxy.forwarding.set()
+    return _wait_for_recovery(process)
 
 
-def _back(made: NodeProcess) -> float:
-    began = time.monotonic()
-    until(lambda: reaches(made, FAR), f"the engine is reached again:\n{made.tail()}", BACK_S)
-    return time.monotonic() - began
+def _wait_for_recovery(process: NodeProcess) -> float:
+    started = time.monotonic()
+    until(
+        lambda: is_provider_reachable(process, REMOTE_PROVIDER_ID),
+        f"the engine is reachable again:\n{process.tail()}",
+        RECOVERY_TIMEOUT_S,
+    )
+    return time.monotonic() - started

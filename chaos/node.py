@@ -1,4 +1,4 @@
-"""A node, or the worker of several processes, that has the `memory` provider instead of an engine."""
+"""Entry points of a node, worker or API process that uses the `memory` provider instead of an engine."""
 
 import asyncio
 import os
@@ -8,51 +8,53 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 
-from chaos.memory import Elsewhere
+from chaos.memory_provider import MemoryProviderProxy
 from iarnet.config.settings import Settings, load_settings
 from iarnet.observability import logging
 from iarnet.providers.base import Provider
 from workers import node
 from workers.process import data_directory, mode, roles
-from workers.process.roles import Role
+from workers.process.roles import ProcessRole
 
-WORLD = "IARNET_TEST_WORLD"
-"""Where the provider is: a socket."""
-CLOCK = "IARNET_TEST_CLOCK"
-"""By how many seconds its clock is wrong: a file, looked at each time."""
-READY = "This process is up."
-
-
-def elsewhere(settings: Settings) -> Provider:
-    return Elsewhere(Path(os.environ[WORLD]), settings.node_name)
+PROVIDER_SOCKET_VARIABLE = "IARNET_TEST_PROVIDER_SOCKET"
+"""Environment variable with the path of the provider's socket."""
+CLOCK_OFFSET_VARIABLE = "IARNET_TEST_CLOCK"
+"""Environment variable with the path of a file that holds the clock offset in seconds. It is read at every call."""
+READY_MESSAGE = "This process is up."
 
 
-def up(role: Role = "node", provider: Callable[[Settings], Provider] = elsewhere) -> None:
-    """Until SIGTERM. It says that it is `READY` in its log."""
+def connect_memory_provider(settings: Settings) -> Provider:
+    return MemoryProviderProxy(Path(os.environ[PROVIDER_SOCKET_VARIABLE]), settings.node_name)
+
+
+def run_node(role: ProcessRole = "node", provider: Callable[[Settings], Provider] = connect_memory_provider) -> None:
+    """Run the process until SIGTERM. Print `READY_MESSAGE` once it has started."""
     environ = dict(os.environ)
-    settings = roles.settled(mode.settled(load_settings(None, environ, {}, cwd=Path.cwd()).settings, environ), role)
-    logging.configure(settings.logging)
-    if CLOCK in environ:
-        node.clock = partial(_wrong_time, Path(environ[CLOCK]))
-    with data_directory.held(settings.data_dir):
-        asyncio.run(_until_told(settings, role, [] if role == "api" else [provider(settings)]))
+    settings = roles.apply_role(
+        mode.resolve_mode(load_settings(None, environ, {}, cwd=Path.cwd()).settings, environ), role
+    )
+    logging.configure_logging(settings.logging)
+    if CLOCK_OFFSET_VARIABLE in environ:
+        node.utc_now = partial(_offset_time, Path(environ[CLOCK_OFFSET_VARIABLE]))
+    with data_directory.lock_data_directory(settings.data_dir):
+        asyncio.run(_run_until_sigterm(settings, role, [] if role == "api" else [provider(settings)]))
 
 
-def api() -> None:
-    up("api")
+def run_api() -> None:
+    run_node("api")
 
 
-def worker() -> None:
-    up("worker")
+def run_worker() -> None:
+    run_node("worker")
 
 
-def _wrong_time(by: Path) -> datetime:
-    return datetime.now(UTC) + timedelta(seconds=float(by.read_text()))
+def _offset_time(offset_file: Path) -> datetime:
+    return datetime.now(UTC) + timedelta(seconds=float(offset_file.read_text()))
 
 
-async def _until_told(settings: Settings, role: Role, beside: list[Provider]) -> None:
-    told = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, told.set)
-    async with node.running(settings, role, beside):
-        print(READY, flush=True)
-        await told.wait()
+async def _run_until_sigterm(settings: Settings, role: ProcessRole, providers: list[Provider]) -> None:
+    terminated = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
+    async with node.run_node(settings, role, providers):
+        print(READY_MESSAGE, flush=True)
+        await terminated.wait()

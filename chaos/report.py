@@ -1,4 +1,4 @@
-"""What storms have left, in Markdown."""
+"""The Markdown report and the progress line of a chaos run."""
 
 import os
 import platform
@@ -8,61 +8,81 @@ from collections import Counter
 from collections.abc import Sequence
 from textwrap import fill
 
-from chaos.runner import Outcome
+from chaos.runner import ChaosResult
 
 _WIDTH = 118
-_HOW = """While people deploy, scale, stop, start and delete applications without end, and change their minds,
-{about}, at random moments. A change counts as accepted when its client was told so, or when it runs although the
-answer was lost. Orphans, duplicates and states are counted as they are at most 30 s after the last change has ended,
-by what the provider itself says and by the rows of the store. "Well again" is when everything that was struck
-answers."""
+_METHOD = (
+    "Simulated users continuously deploy, scale, stop, start and delete applications, and cancel some of "
+    "these changes. At random moments, {description}. A change counts as accepted if the client received a "
+    "confirmation, or if it runs although the response was lost. Orphans, duplicates and final states are "
+    "checked against the provider and the store at most 30 s after the last change has finished. Recovery "
+    "time is the time until every affected process responds again."
+)
 
 
-def report(about: str, outcomes: Sequence[Outcome]) -> str:
+def render_report(description: str, outcomes: Sequence[ChaosResult]) -> str:
     machine = f"{os.cpu_count()} cores, {platform.system()} {platform.release()}, Python {platform.python_version()}"
     load = f"load average at the end {os.getloadavg()[0]:.1f}"
-    found = f"What `make chaos` found on {time.strftime('%Y-%m-%d')}, seed {outcomes[0].seed}; {machine}, {load}."
-    head = ["# Chaos", "", fill(found, _WIDTH), "", fill(_HOW.format(about=about), _WIDTH), ""]
+    summary = f"Results of `make chaos` on {time.strftime('%Y-%m-%d')}, seed {outcomes[0].seed}; {machine}, {load}."
+    head = [
+        "# Chaos test report",
+        "",
+        fill(summary, _WIDTH),
+        "",
+        fill(_METHOD.format(description=description), _WIDTH),
+        "",
+    ]
     columns = [_column(outcome) for outcome in outcomes]
-    names = " | ".join(outcome.world for outcome in outcomes)
+    names = " | ".join(outcome.environment for outcome in outcomes)
     rows = dict.fromkeys(row for column in columns for row in column)
     table = [f"| {row} | {' | '.join(column.get(row, '–') for column in columns)} |" for row in rows]
-    bad = [f"- {outcome.world}: {each}" for outcome in outcomes for each in outcome.bad]
+    violations = [f"- {outcome.environment}: {each}" for outcome in outcomes for each in outcome.violations]
     return "\n".join(
-        [*head, f"| | {names} |", f"|---|{'---|' * len(outcomes)}", *table, *([""] if bad else []), *bad, ""]
+        [
+            *head,
+            f"| | {names} |",
+            f"|---|{'---|' * len(outcomes)}",
+            *table,
+            *([""] if violations else []),
+            *violations,
+            "",
+        ]
     )
 
 
-def line(outcome: Outcome) -> str:
-    """Where it stands."""
+def progress_line(outcome: ChaosResult) -> str:
+    """Return a one-line summary of the run so far."""
     counts = {
-        "kills": len(outcome.kills),
-        "accepted": len(outcome.promises),
+        "faults": len(outcome.recoveries),
+        "accepted": len(outcome.changes),
         "lost": len(outcome.lost),
         "failed": len(outcome.failed),
         "problems": len(outcome.problems),
     }
-    return f"{outcome.world}: {', '.join(f'{count} {what}' for what, count in counts.items())}"
+    return f"{outcome.environment}: {', '.join(f'{count} {name}' for name, count in counts.items())}"
 
 
-def _column(outcome: Outcome) -> dict[str, str]:
-    verbs = Counter(promise.verb for promise in outcome.promises).most_common()
+def _column(outcome: ChaosResult) -> dict[str, str]:
+    verbs = Counter(change.verb for change in outcome.changes).most_common()
     return {
-        "blows": str(len(outcome.kills))
+        "faults injected": str(len(outcome.recoveries))
         if outcome.finished
-        else f"{len(outcome.kills)} of {outcome.asked}: **unfinished**",
-        "changes accepted": f"{len(outcome.promises)}: {', '.join(f'{n} {verb}' for verb, n in verbs)}",
-        "of them cancelled": str(sum(promise.status == "cancelled" for promise in outcome.promises)),
-        "lost: accepted, and never ended": str(len(outcome.lost)),
-        "ended otherwise than asked": str(len(outcome.failed)),
-        "duplicates: two instances of one replica": str(len(outcome.duplicates)),
-        "orphans: what belongs to nothing": str(len(outcome.orphans)),
-        "wrong final states": str(len(outcome.wrong)),
-        "all as it should be after": "never looked at" if outcome.settled_s is None else f"{outcome.settled_s:.1f} s",
+        else f"{len(outcome.recoveries)} of {outcome.requested_faults}: **unfinished**",
+        "changes accepted": f"{len(outcome.changes)}: {', '.join(f'{n} {verb}' for verb, n in verbs)}",
+        "changes cancelled": str(sum(change.status == "cancelled" for change in outcome.changes)),
+        "changes lost (accepted, never finished)": str(len(outcome.lost)),
+        "changes failed": str(len(outcome.failed)),
+        "duplicate instances of a replica": str(len(outcome.duplicates)),
+        "orphaned resources": str(len(outcome.orphans)),
+        "wrong final states": str(len(outcome.wrong_states)),
+        "time to converge": "not checked"
+        if outcome.converged_after_s is None
+        else f"{outcome.converged_after_s:.1f} s",
     } | {
-        f"{what}: well again after": _spread(outcome.times(what)) for what in sorted({k.what for k in outcome.kills})
+        f"recovery time: {name}": _summarize_times(outcome.recovery_times(name))
+        for name in sorted({k.fault_name for k in outcome.recoveries})
     }
 
 
-def _spread(times: Sequence[float]) -> str:
-    return f"{len(times)} ×, median {statistics.median(times):.2f} s, at most {max(times):.2f} s"
+def _summarize_times(times: Sequence[float]) -> str:
+    return f"{len(times)} ×, median {statistics.median(times):.2f} s, max {max(times):.2f} s"

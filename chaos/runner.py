@@ -1,4 +1,4 @@
-"""Random kills while deployments run, and what is left of what was promised."""
+"""Injection of random faults under a workload, and verification of the final state."""
 
 import time
 from collections import Counter
@@ -7,139 +7,151 @@ from dataclasses import dataclass, field
 from random import Random
 from threading import Event
 
-from chaos.environments import DESCRIBED, World
-from chaos.workload import Person, Promise
+from chaos.environments import APP_MANIFEST, ChaosEnvironment
+from chaos.workload import AcceptedChange, SimulatedUser
 from tests.e2e.repository import repository
 
-_SETTLED_S = 30.0
-_ROWS = {
+_CONVERGENCE_TIMEOUT_S = 30.0
+_TABLES = {
     "leases": ("instance", True),
     "instances": ("name", True),
     "endpoints": ("instance", True),
     "services": ("name", False),
     "ports": ("port", False),
 }
-"""Tables of the store: the column with the name, and whether that is an instance's."""
+"""Store tables to check for orphans: the name column, and whether it holds an instance name."""
 
 
 @dataclass(frozen=True)
-class Kill:
-    what: str
-    back_after_s: float
+class Recovery:
+    fault_name: str
+    duration_s: float
 
 
 @dataclass
-class Outcome:
-    """What is known so far. `lost`, `failed`: changes that were accepted and never ended, or ended otherwise than
-    asked for. `duplicates`, `orphans`, `wrong`: what was still not as it should be 30 s after the last kill."""
+class ChaosResult:
+    """The results of one environment, updated during the run.
 
-    world: str
+    `lost` and `failed` are accepted changes that never finished or had an unexpected status. `duplicates`, `orphans`
+    and `wrong_states` are the inconsistencies that remained 30 s after the last change.
+    """
+
+    environment: str
     seed: int
-    asked: int
-    kills: list[Kill] = field(default_factory=list)
-    promises: list[Promise] = field(default_factory=list)
+    requested_faults: int
+    recoveries: list[Recovery] = field(default_factory=list)
+    changes: list[AcceptedChange] = field(default_factory=list)
     duplicates: list[str] = field(default_factory=list)
     orphans: list[str] = field(default_factory=list)
-    wrong: list[str] = field(default_factory=list)
+    wrong_states: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
-    settled_s: float | None = None
+    converged_after_s: float | None = None
 
     @property
     def finished(self) -> bool:
-        """As many kills as were asked for."""
-        return len(self.kills) == self.asked
+        """Whether all requested faults were injected."""
+        return len(self.recoveries) == self.requested_faults
 
     @property
-    def lost(self) -> list[Promise]:
-        return [promise for promise in self.promises if not promise.status]
+    def lost(self) -> list[AcceptedChange]:
+        return [change for change in self.changes if not change.status]
 
     @property
-    def failed(self) -> list[Promise]:
-        return [promise for promise in self.promises if promise.status and not promise.is_kept]
+    def failed(self) -> list[AcceptedChange]:
+        return [change for change in self.changes if change.status and not change.has_expected_status]
 
     @property
-    def bad(self) -> list[object]:
-        """Everything that should be empty."""
-        return [*self.lost, *self.failed, *self.duplicates, *self.orphans, *self.wrong, *self.problems]
+    def violations(self) -> list[object]:
+        """All violations; empty for a successful run."""
+        return [*self.lost, *self.failed, *self.duplicates, *self.orphans, *self.wrong_states, *self.problems]
 
-    def times(self, what: str) -> list[float]:
-        return [kill.back_after_s for kill in self.kills if kill.what == what]
+    def recovery_times(self, fault_name: str) -> list[float]:
+        return [kill.duration_s for kill in self.recoveries if kill.fault_name == fault_name]
 
 
-def storm(world: World, outcome: Outcome, *, apps: int, ended: Event | None = None) -> None:
-    """While `apps` people change an application each, so many kills as the outcome asks for, or until `ended`; then
-    all is let come to its end. What happens is told to the outcome at once."""
+def run_chaos(environment: ChaosEnvironment, outcome: ChaosResult, *, apps: int, stop: Event | None = None) -> None:
+    """Inject the requested faults while `apps` simulated users change one application each, then verify the state.
+
+    Setting `stop` ends the injection early. Changes in progress always finish. Results are added to `outcome` as they
+    occur.
+    """
     random = Random(outcome.seed)
-    source = repository(world.node.directory / "source", **{"iarnet.yaml": DESCRIBED})
-    told = (outcome.promises, outcome.problems)
-    people = [Person(world.node, source.url, f"app{n}", Random(random.random()), *told) for n in range(apps)]
-    for person in people:
-        person.start()
+    source = repository(environment.node.directory / "source", **{"iarnet.yaml": APP_MANIFEST})
+    results = (outcome.changes, outcome.problems)
+    users = [
+        SimulatedUser(environment.node, source.url, f"app{n}", Random(random.random()), *results) for n in range(apps)
+    ]
+    for user in users:
+        user.start()
     try:
-        _strike(world, outcome, random, ended or Event())
+        _inject_faults(environment, outcome, random, stop or Event())
     except AssertionError as error:
         outcome.problems.append(str(error))
     finally:
-        for person in people:
-            person.told.set()
-        for person in people:
-            person.join()
-    if world.node.answers:
-        _settle(world, people, outcome)
+        for user in users:
+            user.stop_requested.set()
+        for user in users:
+            user.join()
+    if environment.node.is_responding:
+        _wait_for_convergence(environment, users, outcome)
     else:
-        outcome.problems.append("the node does not answer in the end")
+        outcome.problems.append("the node is not responding at the end of the run")
 
 
-def _strike(world: World, outcome: Outcome, random: Random, ended: Event) -> None:
-    for _ in range(outcome.asked):
-        if ended.wait(random.uniform(*world.pause_s)):
+def _inject_faults(environment: ChaosEnvironment, outcome: ChaosResult, random: Random, stop: Event) -> None:
+    for _ in range(outcome.requested_faults):
+        if stop.wait(random.uniform(*environment.pause_s)):
             return
-        [blow] = random.choices(world.blows, [each.weight for each in world.blows])
-        outcome.kills.append(Kill(blow.name, blow.strike(random)))
+        [fault] = random.choices(environment.faults, [each.weight for each in environment.faults])
+        outcome.recoveries.append(Recovery(fault.name, fault.inject(random)))
 
 
-def _settle(world: World, people: Sequence[Person], outcome: Outcome) -> None:
-    began = time.monotonic()
+def _wait_for_convergence(
+    environment: ChaosEnvironment, users: Sequence[SimulatedUser], outcome: ChaosResult
+) -> None:
+    started = time.monotonic()
     while True:
-        _look(world, people, outcome)
-        outcome.settled_s = took_s = time.monotonic() - began
-        if not (outcome.duplicates or outcome.orphans or outcome.wrong) or took_s > _SETTLED_S:
+        _check_state(environment, users, outcome)
+        outcome.converged_after_s = took_s = time.monotonic() - started
+        if not (outcome.duplicates or outcome.orphans or outcome.wrong_states) or took_s > _CONVERGENCE_TIMEOUT_S:
             return
         time.sleep(0.2)
 
 
-def _look(world: World, people: Sequence[Person], outcome: Outcome) -> None:
-    found = world.found()
-    known = {person.app: person.wanted for person in people}
-    running = {app for app, wanted in known.items() if wanted.runs}
-    existing = {app for app, wanted in known.items() if wanted.exists}
-    outcome.duplicates = _twice((each.app, each.component, each.replica) for each in found)
+def _check_state(environment: ChaosEnvironment, users: Sequence[SimulatedUser], outcome: ChaosResult) -> None:
+    instances = environment.list_instances()
+    expected_states = {user.app: user.expected for user in users}
+    running = {app for app, expected in expected_states.items() if expected.is_running}
+    existing = {app for app, expected in expected_states.items() if expected.exists}
+    outcome.duplicates = _duplicates((each.app, each.component, each.replica) for each in instances)
     outcome.orphans = [
-        *(each.name for each in found if each.app not in running),
-        *(name for app, name in world.others() if app not in running),
-        *_rows(world, running, existing, {each.name for each in found}),
+        *(each.name for each in instances if each.app not in running),
+        *(name for app, name in environment.list_other_resources() if app not in running),
+        *_orphaned_rows(environment, running, existing, {each.name for each in instances}),
     ]
-    outcome.wrong = []
-    for app, wanted in known.items():
-        there = Counter((each.component, each.word) for each in found if each.app == app and each.running)
-        if there != wanted.instances():
-            outcome.wrong.append(f"{app} has {dict(there)} instead of {dict(wanted.instances())}")
-        shown = world.node.api("GET", f"/api/v1/apps/{app}")
-        status = shown.json()["status"] if shown.is_success else "gone"
-        if status != wanted.status:
-            outcome.wrong.append(f"{app} is {status} instead of {wanted.status}")
+    outcome.wrong_states = []
+    for app, expected in expected_states.items():
+        actual = Counter((each.component, each.marker) for each in instances if each.app == app and each.running)
+        if actual != expected.instances():
+            outcome.wrong_states.append(f"{app} has {dict(actual)} instead of {dict(expected.instances())}")
+        response = environment.node.api("GET", f"/api/v1/apps/{app}")
+        status = response.json()["status"] if response.is_success else "deleted"
+        if status != expected.status:
+            outcome.wrong_states.append(f"{app} is {status} instead of {expected.status}")
 
 
-def _twice(names: Iterable[object]) -> list[str]:
+def _duplicates(names: Iterable[object]) -> list[str]:
     return [str(name) for name, count in Counter(names).items() if count > 1]
 
 
-def _rows(world: World, running: set[str], existing: set[str], instances: set[str]) -> list[str]:
-    """What the store knows of apps that do not run, and of instances that are not there."""
-    found = []
-    for table, (column, of_instance) in _ROWS.items():
-        for app, name in world.rows(f"SELECT app, {column} FROM {table}"):
-            kept = existing if table == "ports" else running
-            if app not in kept or (of_instance and name not in instances):
-                found.append(f"{table}: {name} of {app}")
-    return found
+def _orphaned_rows(
+    environment: ChaosEnvironment, running: set[str], existing: set[str], instances: set[str]
+) -> list[str]:
+    """Return the store rows of applications that are not running and of instances that don't exist."""
+    orphans = []
+    for table, (column, of_instance) in _TABLES.items():
+        for app, name in environment.query_store(f"SELECT app, {column} FROM {table}"):
+            allowed = existing if table == "ports" else running
+            if app not in allowed or (of_instance and name not in instances):
+                orphans.append(f"{table}: {name} of {app}")
+    return orphans

@@ -1,72 +1,78 @@
-"""What there is to rage in, and how many kills of a storm each gets."""
+"""The chaos scenarios and the environments that they run in."""
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
-from chaos.clocks import on_jumping_clock
-from chaos.disk import on_slow_disk, on_small_disk
-from chaos.engine import on_own_engine
-from chaos.environments import World, in_memory, on_docker
-from chaos.network_faults import on_far_engine
-from chaos.servers import on_servers
+from chaos.clock_faults import clock_jump_environment
+from chaos.disk_faults import full_disk_environment, slow_disk_environment
+from chaos.engine_faults import private_engine_environment
+from chaos.environments import ChaosEnvironment, docker_environment, memory_environment
+from chaos.network_faults import remote_engine_environment
+from chaos.server_faults import servers_environment
 
-WORLDS: dict[str, Callable[[Path], AbstractContextManager[World]]] = {
-    "memory": in_memory,
-    "Docker": on_docker,
-    "servers": on_servers,
-    "dockerd": on_own_engine,
-    "full disk": on_small_disk,
-    "slow disk": on_slow_disk,
-    "clock": on_jumping_clock,
-    "network": on_far_engine,
+ENVIRONMENTS: dict[str, Callable[[Path], AbstractContextManager[ChaosEnvironment]]] = {
+    "memory": memory_environment,
+    "Docker": docker_environment,
+    "servers": servers_environment,
+    "dockerd": private_engine_environment,
+    "full disk": full_disk_environment,
+    "slow disk": slow_disk_environment,
+    "clock": clock_jump_environment,
+    "network": remote_engine_environment,
 }
 
 
 @dataclass(frozen=True)
-class Storm:
-    """`about`: what happens in it. `shares` of the kills in each world; `apps`: people in each. With `enough` kills
-    the `report` is kept."""
+class Scenario:
+    """A chaos scenario.
 
-    about: str
+    Attributes:
+        description: The faults, as a clause for the report.
+        shares: The fraction of the faults for each environment.
+        report: File name of the report.
+        min_faults: Number of faults that a run needs for its report to be saved.
+        apps: Number of simulated users, each with one application, per environment.
+    """
+
+    description: str
     shares: Mapping[str, float]
     report: str
-    enough: int = 50
+    min_faults: int = 50
     apps: int = 3
 
 
-STORMS = {
-    "kills": Storm(
-        "the node (worker and API), its Temporal, or both are killed with SIGKILL",
+SCENARIOS = {
+    "kills": Scenario(
+        "the node (worker and API), its Temporal server, or both are killed with SIGKILL",
         {"memory": 0.6, "Docker": 0.4},
         "chaos.md",
-        enough=1000,
+        min_faults=1000,
     ),
-    "servers": Storm(
-        "a worker, an API, the Temporal and the PostgreSQL that they share, or all four are killed with SIGKILL",
+    "servers": Scenario(
+        "the worker, the API, Temporal, PostgreSQL, or all four are killed with SIGKILL",
         {"servers": 1},
         "chaos-servers.md",
     ),
-    "dockerd": Storm(
-        "the Docker engine, which ends what it ran, the node, or both are killed with SIGKILL",
+    "dockerd": Scenario(
+        "the Docker engine, the node, or both are killed with SIGKILL (a restarted engine stops all containers)",
         {"dockerd": 1},
         "chaos-dockerd.md",
     ),
-    "disk": Storm(
-        "the disk of the data directory is full, or each write there takes up to 0.5 s, for up to 15 s, after some of"
-        " which the node is killed, too",
+    "disk": Scenario(
+        "the data directory's disk is full or slow (up to 0.5 s per write) for up to 15 s, and "
+        "sometimes the node is then killed",
         {"full disk": 0.5, "slow disk": 0.5},
         "chaos-disk.md",
     ),
-    "clock": Storm(
-        "the clock of the node, but not that of its Temporal, jumps to within 36 hours of the right time, or the node"
-        " is killed",
+    "clock": Scenario(
+        "the node's clock, but not Temporal's, jumps to an offset of up to 36 hours, or the node is killed",
         {"clock": 1},
         "chaos-clock.md",
     ),
-    "network": Storm(
-        "the way to an engine elsewhere is cut for up to 8 s or silent for up to 12 s, or the node is killed",
+    "network": Scenario(
+        "the connection to a remote engine is cut for up to 8 s or stalls for up to 12 s, or the node is killed",
         {"network": 1},
         "chaos-network.md",
     ),

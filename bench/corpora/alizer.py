@@ -1,7 +1,7 @@
-"""Alizer: the tables in its Go tests, and `git_test.json` (https://github.com/devfile/alizer).
+"""Test cases from Alizer's Go tests and its `git_test.json` (https://github.com/devfile/alizer).
 
-The tables name a project below `resources/projects`; a test that sets variables of the environment is left out, as
-the analysis reads none. `git_test.json` describes checked out repositories that lie beside it, by folder.
+The Go tests refer to projects in `resources/projects`. Port tests that set environment variables are skipped, because
+the analysis does not read the environment. `git_test.json` describes repositories checked out next to it.
 """
 
 import json
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench.corpora.case import Case
+from bench.corpora.case import CorpusCase
 
 _TEST = re.compile(r"^func Test\w+\(t \*testing\.T\) \{\n(.*?)^\}", re.MULTILINE | re.DOTALL)
 _COMPONENTS = re.compile(r'isComponentsInProject\(t, "([^"]+)", (\d+), "([^"]+)", "[^"]*"\)')
@@ -21,53 +21,58 @@ _LANGUAGES = {"visual basic .net": "vb", "java": "java"}
 _NO_FRAMEWORK = re.compile(r"net(coreapp)?\d")
 
 
-def knows(folder: Path) -> bool:
-    return (folder / "test" / "apis").is_dir() and (folder / "resources" / "projects").is_dir()
+def is_corpus(directory: Path) -> bool:
+    return (directory / "test" / "apis").is_dir() and (directory / "resources" / "projects").is_dir()
 
 
-def listed(folder: Path) -> bool:
-    return (folder / "git_test.json").exists()
+def has_repository_list(directory: Path) -> bool:
+    return (directory / "git_test.json").exists()
 
 
-def cases(folder: Path) -> Iterator[Case]:
-    facts: dict[str, dict[str, Any]] = defaultdict(dict)
-    for file in sorted((folder / "test" / "apis").glob("*.go")):
+def load_cases(directory: Path) -> Iterator[CorpusCase]:
+    expectations: dict[str, dict[str, Any]] = defaultdict(dict)
+    for file in sorted((directory / "test" / "apis").glob("*.go")):
         for body in _TEST.findall(file.read_text()):
-            _read(body, facts)
-    projects = folder / "resources" / "projects"
-    for name, fact in sorted(facts.items()):
+            _parse_test(body, expectations)
+    projects = directory / "resources" / "projects"
+    for name, expected in sorted(expectations.items()):
         if name and (projects / name).is_dir():
-            yield Case("alizer", name, projects / name, **fact)
+            yield CorpusCase("alizer", name, projects / name, **expected)
 
 
-def _read(body: str, facts: dict[str, dict[str, Any]]) -> None:
+def _parse_test(body: str, expectations: dict[str, dict[str, Any]]) -> None:
     for name, count, language in _COMPONENTS.findall(body):
-        facts[name] |= {"components": int(count), "language": _LANGUAGES.get(language.lower(), language.lower())}
+        expectations[name] |= {
+            "components": int(count),
+            "language": _LANGUAGES.get(language.lower(), language.lower()),
+        }
     for name, language, frameworks in _LANGUAGE.findall(body):
-        found = [text.strip().strip('"') for text in frameworks.split(",") if text.strip()]
-        facts[name]["language"] = _LANGUAGES.get(language, language)
-        if found and not _NO_FRAMEWORK.match(found[0]):
-            facts[name]["framework"] = found[0]
+        names = [text.strip().strip('"') for text in frameworks.split(",") if text.strip()]
+        expectations[name]["language"] = _LANGUAGES.get(language, language)
+        if names and not _NO_FRAMEWORK.match(names[0]):
+            expectations[name]["framework"] = names[0]
     if "Setenv" not in body:
         for name, numbers in _PORTS.findall(body):
-            facts[name]["ports"] = tuple(int(number) for number in numbers.split(",") if number.strip()) or None
+            expectations[name]["ports"] = (
+                tuple(int(number) for number in numbers.split(",") if number.strip()) or None
+            )
 
 
-def repositories(folder: Path) -> Iterator[Case]:
-    """Of `git_test.json`: those that are there."""
-    for entry in json.loads((folder / "git_test.json").read_text()):
-        path = folder / entry["directory"]
+def load_repository_cases(directory: Path) -> Iterator[CorpusCase]:
+    """Yield a case for each repository in `git_test.json` that is checked out."""
+    for entry in json.loads((directory / "git_test.json").read_text()):
+        path = directory / entry["directory"]
         if not path.is_dir():
             continue
-        parts = entry["components"]
-        first = (parts[0].get("languages") or [{}])[0] if len(parts) == 1 else {}
+        components = entry["components"]
+        first = (components[0].get("languages") or [{}])[0] if len(components) == 1 else {}
         name = str(first.get("name", "")).lower()
-        yield Case(
+        yield CorpusCase(
             "git_test",
             entry["directory"],
             path,
             language=_LANGUAGES.get(name, name or None),
             framework=next((f.lower() for f in first.get("frameworks") or []), None),
-            ports=tuple(parts[0].get("ports") or ()) or None if len(parts) == 1 else None,
-            components=len(parts),
+            ports=tuple(components[0].get("ports") or ()) or None if len(components) == 1 else None,
+            components=len(components),
         )

@@ -1,14 +1,15 @@
-"""A project and what somebody else says of it."""
+"""A test case for the analysis benchmark."""
 
 from dataclasses import dataclass
 from pathlib import Path
 
 
 @dataclass(frozen=True)
-class Case:
-    """`None`: nothing is expected of this measure. `ports`: all of them must be found; `components`: how many.
+class CorpusCase:
+    """A project and the analysis results that a third party expects for it. None means no expectation.
 
-    `composed`: the compose file (relative to `path`) that is read, and then hidden.
+    All `ports` must be detected. `components` is the expected number of components. `compose_file`, relative to
+    `path`, is first read and then hidden.
     """
 
     corpus: str
@@ -19,4 +20,4 @@ class Case:
     start: str | None = None
     ports: tuple[int, ...] | None = None
     components: int | None = None
-    composed: str | None = None
+    compose_file: str | None = None

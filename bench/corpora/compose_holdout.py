@@ -1,9 +1,9 @@
-"""What is left of an application's components and edges when its compose file is hidden.
+"""Holdout test: how many of an app's components and edges are still inferred when its Compose file is hidden.
 
-A service that is built is known by the folder of its context, one with an image by the kind of service it is (a
-PostgreSQL is one whatever it is called), a proxy with a mounted configuration by the folder of that. Other images (an
-administration page, a dashboard) can't be inferred by anybody and count as neither found nor missed; nor do the edges
-to them. The same holds for a database that no program of the repository is connected with: nothing else tells of it.
+A built service is identified by its build context directory, an image by its kind of service (any PostgreSQL matches,
+whatever its name), and a proxy with a mounted configuration by that configuration's directory. Other images, such as
+admin UIs and dashboards, can't be inferred; they and their edges count as neither found nor missed. The same applies
+to a database that no service in the repository connects to.
 """
 
 import posixpath
@@ -12,39 +12,39 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from iarnet.analysis import services
-from iarnet.analysis.declarations.compose.files import FILES
+from iarnet.analysis import backing_services
+from iarnet.analysis.declarations.compose.project_loader import COMPOSE_FILE_NAMES
 from iarnet.analysis.engine import analyze
 from iarnet.errors import NothingToRun
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import Component
-from iarnet.sources.base import Tree
+from iarnet.sources.base import SourceTree
 
-_IN = "in "
-_LOSSES = ("not-supported", "left-out")
+_DIRECTORY_KEY_PREFIX = "in "
+_UNSUPPORTED_CODES = ("not-supported", "left-out")
 
 
 @dataclass(frozen=True)
-class Count:
-    """Of a comparison of two sets."""
+class MatchCounts:
+    """True positives, false negatives and false positives from comparing two sets."""
 
-    right: int = 0
+    correct: int = 0
     missing: int = 0
-    wrong: int = 0
+    spurious: int = 0
 
-    def __add__(self, other: "Count") -> "Count":
-        return Count(self.right + other.right, self.missing + other.missing, self.wrong + other.wrong)
+    def __add__(self, other: "MatchCounts") -> "MatchCounts":
+        return MatchCounts(self.correct + other.correct, self.missing + other.missing, self.spurious + other.spurious)
 
     @property
     def f1(self) -> float:
-        all_of_both = 2 * self.right + self.missing + self.wrong
-        return 2 * self.right / all_of_both if all_of_both else 1.0
+        total = 2 * self.correct + self.missing + self.spurious
+        return 2 * self.correct / total if total else 1.0
 
 
-class Hidden:
-    """A tree without its compose files."""
+class TreeWithoutCompose:
+    """A source tree with its Compose files hidden."""
 
-    def __init__(self, tree: Tree) -> None:
+    def __init__(self, tree: SourceTree) -> None:
         self._tree = tree
         self.hash = tree.hash
 
@@ -60,35 +60,37 @@ class Hidden:
     def read_all(self, paths: Sequence[str]) -> list[bytes]:
         return self._tree.read_all(paths)
 
-    def subtree(self, path: str) -> "Hidden":
-        return Hidden(self._tree.subtree(path))
+    def subtree(self, path: str) -> "TreeWithoutCompose":
+        return TreeWithoutCompose(self._tree.subtree(path))
 
 
-def losses(declared: Analysis) -> list[str]:
-    """What of the compose file is missing in what will run (`iarnet.analysis.declarations.compose.table`)."""
-    return [warning.message for warning in declared.warnings if warning.code in _LOSSES]
+def unsupported_features(declared: Analysis) -> list[str]:
+    """Return the warnings about Compose features that are unsupported or skipped."""
+    return [warning.message for warning in declared.warnings if warning.code in _UNSUPPORTED_CODES]
 
 
-def withheld(declared: Analysis) -> list[str]:
-    """What it asks of the host, which no repository gets by itself."""
+def withheld_privileges(declared: Analysis) -> list[str]:
+    """Return the warnings about host privileges that the Compose file requests and that only a user can grant."""
     return [warning.message for warning in declared.warnings if "withheld" in warning.code]
 
 
-def compared(declared: Analysis, tree: Tree) -> tuple[Count, Count]:
-    """Components and edges. Raises as `analyze` does, but for a tree without anything to run."""
+def compare_with_holdout(declared: Analysis, tree: SourceTree) -> tuple[MatchCounts, MatchCounts]:
+    """Compare inferred with declared components and edges. Analysis errors propagate, except `NothingToRun`."""
     try:
-        inferred = analyze(Hidden(tree))
+        inferred = analyze(TreeWithoutCompose(tree))
     except NothingToRun:
         inferred = Analysis(tree=tree.hash)
     got = _keys(inferred)
-    wanted = _inferable(declared, _keys(declared), set(got.values()))
-    edges = _edges(declared, wanted), _edges(inferred, got)
-    return _count(set(wanted.values()), set(got.values())), _count(*edges)
+    expected = _inferable(declared, _keys(declared), set(got.values()))
+    edges = _edges(declared, expected), _edges(inferred, got)
+    return _count(set(expected.values()), set(got.values())), _count(*edges)
 
 
 def _is_compose(path: str) -> bool:
     name = path.rpartition("/")[2]
-    return name in FILES or (name.startswith(("docker-compose.", "compose.")) and name.endswith((".yml", ".yaml")))
+    return name in COMPOSE_FILE_NAMES or (
+        name.startswith(("docker-compose.", "compose.")) and name.endswith((".yml", ".yaml"))
+    )
 
 
 def _keys(analysis: Analysis) -> dict[str, str]:
@@ -96,34 +98,34 @@ def _keys(analysis: Analysis) -> dict[str, str]:
     return {name: key for name, key in keys.items() if key}
 
 
-def _inferable(declared: Analysis, keys: dict[str, str], found: set[str]) -> dict[str, str]:
-    """Programs, services that a program is connected with, and what was found all the same."""
-    programs = {name for name, key in keys.items() if key.startswith(_IN)}
-    used = {edge.to for edge in declared.edges if edge.from_ in programs}
-    return {name: key for name, key in keys.items() if name in programs | used or key in found}
+def _inferable(declared: Analysis, keys: dict[str, str], inferred: set[str]) -> dict[str, str]:
+    """Keep the built services, the services that they connect to, and anything that was inferred anyway."""
+    built = {name for name, key in keys.items() if key.startswith(_DIRECTORY_KEY_PREFIX)}
+    used = {edge.to for edge in declared.edges if edge.from_ in built}
+    return {name: key for name, key in keys.items() if name in built | used or key in inferred}
 
 
 def _key(component: Component) -> str | None:
     if component.image:
-        service = services.by_image(component.image)
+        service = backing_services.find_service_by_image(component.image)
         return service.key if service else None
-    started = re.match(r"FROM (\S+)\n", (component.build and component.build.dockerfile_inline) or "")
-    service = services.by_image(started[1]) if started else None
-    baked = _baked(component)
-    if service or (baked and started and "nginx" not in started[1]):
+    base_image = re.match(r"FROM (\S+)\n", (component.build and component.build.dockerfile_inline) or "")
+    service = backing_services.find_service_by_image(base_image[1]) if base_image else None
+    copied_from = _copied_directory(component)
+    if service or (copied_from and base_image and "nginx" not in base_image[1]):
         return service.key if service else None
-    return f"{_IN}{baked or component.root}"
+    return f"{_DIRECTORY_KEY_PREFIX}{copied_from or component.root}"
 
 
-def _baked(component: Component) -> str | None:
-    """The folder of the files that are added to an image: where a program of that kind would be found."""
-    found = re.match(r'FROM \S+\nCOPY \["([^"]+)"', (component.build and component.build.dockerfile_inline) or "")
-    return posixpath.dirname(found[1]) or "." if found else None
+def _copied_directory(component: Component) -> str | None:
+    """Return the directory of the files copied into an image, where such a service would be detected."""
+    match = re.match(r'FROM \S+\nCOPY \["([^"]+)"', (component.build and component.build.dockerfile_inline) or "")
+    return posixpath.dirname(match[1]) or "." if match else None
 
 
 def _edges(analysis: Analysis, keys: dict[str, str]) -> set[tuple[str, str]]:
     return {(keys[e.from_], keys[e.to]) for e in analysis.edges if e.from_ in keys and e.to in keys}
 
 
-def _count(wanted: set[Any], got: set[Any]) -> Count:
-    return Count(len(wanted & got), len(wanted - got), len(got - wanted))
+def _count(expected: set[Any], got: set[Any]) -> MatchCounts:
+    return MatchCounts(len(expected & got), len(expected - got), len(got - expected))

@@ -1,7 +1,7 @@
-"""Railpack: `examples/*` with `test.json`, and a snapshot of each plan.
+"""Test cases from Railpack's `examples/*` and their plan snapshots (https://github.com/railwayapp/railpack).
 
-https://github.com/railwayapp/railpack; a snapshot has the start command and the tools that are installed, `test.json`
-(JSON with comments) the port that a check asks.
+A snapshot contains the start command and the installed tools. An example's `test.json` (JSON with comments) contains
+the port of its HTTP check.
 """
 
 import json
@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from bench.corpora.case import Case
+from bench.corpora.case import CorpusCase
 
 _INSTALLED = re.compile(r"install mise packages: (.*)")
-# The strongest first: a program in Ruby may need Node to build, hardly the other way round.
+# In order of precedence: a Ruby app may need Node.js to build, but rarely the reverse.
 _LANGUAGES = (("gleam", "gleam"), ("elixir", "elixir"), ("cmake", "c++"), ("meson", "c++"), ("dotnet", "c#"),
               ("deno", "javascript"), ("go", "go"), ("rust", "rust"), ("ruby", "ruby"), ("java", "java"),
               ("python", "python"), ("node", "javascript"), ("bun", "javascript"))  # fmt: skip
@@ -26,44 +26,44 @@ _FRAMEWORKS = {"angular": "angular", "astro": "astro", "cra": "create-react-app"
                "tanstack": "tanstack-start", "expo": "expo"}  # fmt: skip
 
 
-def cases(folder: Path) -> Iterator[Case]:
-    for project in sorted(path for path in (folder / "examples").iterdir() if path.is_dir()):
-        yield case(folder, project)
+def load_cases(directory: Path) -> Iterator[CorpusCase]:
+    for project in sorted(path for path in (directory / "examples").iterdir() if path.is_dir()):
+        yield load_case(directory, project)
 
 
-def knows(folder: Path) -> bool:
-    return (folder / "core" / "__snapshots__").is_dir() and (folder / "examples").is_dir()
+def is_corpus(directory: Path) -> bool:
+    return (directory / "core" / "__snapshots__").is_dir() and (directory / "examples").is_dir()
 
 
-def case(folder: Path, project: Path) -> Case:
-    snapshot = folder / "core" / "__snapshots__" / f"TestGenerateBuildPlanForExamples_{project.name}_1.snap.json"
+def load_case(directory: Path, project: Path) -> CorpusCase:
+    snapshot = directory / "core" / "__snapshots__" / f"TestGenerateBuildPlanForExamples_{project.name}_1.snap.json"
     plan = json.loads(snapshot.read_text()) if snapshot.exists() else {}
     start = plan.get("deploy", {}).get("startCommand")
-    expected = _tests(project / "test.json")
+    expected = _read_tests(project / "test.json")
     language = _PROVIDERS.get(_provider(project / "railpack.json")) or _language(plan, start)
-    return Case(
+    return CorpusCase(
         "railpack",
         project.name,
         project,
         language=language,
-        framework=framework_in(project.name),
+        framework=framework_from_name(project.name),
         start=start,
         ports=_ports(expected, start),
         components=1 if start else None,
     )
 
 
-def framework_in(name: str) -> str | None:
-    """The examples are called after what they show."""
+def framework_from_name(name: str) -> str | None:
+    """Return the framework that an example's name mentions, if any."""
     words = f"-{name.replace('_', '-')}-"
-    return next((ours for theirs, ours in _FRAMEWORKS.items() if f"-{theirs}-" in words), None)
+    return next((framework for keyword, framework in _FRAMEWORKS.items() if f"-{keyword}-" in words), None)
 
 
 _PROVIDERS = {"node": "javascript", "java": "java", "python": "python", "shell": "shell"}
 
 
 def _provider(path: Path) -> str:
-    """What the project itself tells Railpack that it is."""
+    """Return the provider that the project's own `railpack.json` selects, or ""."""
     found = re.search(r"\"provider\":\s*\"(\w+)\"", path.read_text()) if path.exists() else None
     return found[1] if found else ""
 
@@ -82,14 +82,14 @@ def _language(plan: dict[str, Any], start: str | None) -> str | None:
 
 
 def _ports(tests: list[dict[str, Any]], start: str | None) -> tuple[int, ...] | None:
-    """What Railpack's own web server for files and for PHP opens says nothing of the project."""
+    """Return the tested ports, except those of Railpack's own static file and PHP servers."""
     if start and (start.startswith("caddy") or start == "/start-container.sh"):
         return None
     found = {check["internalPort"] for test in tests if (check := test.get("httpCheck")) and "internalPort" in check}
     return tuple(sorted(found)) or None
 
 
-def _tests(path: Path) -> list[dict[str, Any]]:
+def _read_tests(path: Path) -> list[dict[str, Any]]:
     if not path.exists():
         return []
     text = re.sub(r"(?m)(^|[\s,\[{])//[^\n]*", r"\1", path.read_text())

@@ -6,13 +6,13 @@ import (
 	"os"
 )
 
-// hold opens connections, makes one request on each, and keeps them idle until its input has a line. Then it makes one
-// more on each: `alive` says how many were still there, `problem` what became of the first that was not.
+// hold opens connections, sends one request on each, and keeps them idle until it reads a line from stdin. It then
+// sends another request on each and reports how many succeeded (`alive`) and the first error (`problem`).
 func hold(arguments []string) error {
 	flags := flag.NewFlagSet("hold", flag.ExitOnError)
 	to := flags.String("to", "", "address:port")
-	from := flags.String("from", "127.0.0.1", "the address to come from; one has about 28,000 ports")
-	count := flags.Int("connections", 1000, "how many")
+	from := flags.String("from", "127.0.0.1", "source address; each has about 28,000 ephemeral ports")
+	count := flags.Int("connections", 1000, "number of connections")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func hold(arguments []string) error {
 	problem := ""
 	for len(clients) < *count && problem == "" {
 		c := newClient(*to, "/", *from)
-		if _, err := c.ask(); err != nil {
+		if _, err := c.get(); err != nil {
 			problem = err.Error()
 			break
 		}
@@ -32,7 +32,7 @@ func hold(arguments []string) error {
 	bufio.NewReader(os.Stdin).ReadString('\n')
 	alive, lost := 0, ""
 	for _, c := range clients {
-		if _, err := c.askAgain(); err == nil {
+		if _, err := c.getWithoutReconnect(); err == nil {
 			alive++
 		} else if lost == "" {
 			lost = err.Error()
@@ -42,10 +42,10 @@ func hold(arguments []string) error {
 	return report(map[string]any{"alive": alive, "problem": lost})
 }
 
-// askAgain never connects: a connection that was lost stays lost.
-func (c *client) askAgain() ([]byte, error) {
+// getWithoutReconnect sends a request only if the connection is still open.
+func (c *client) getWithoutReconnect() ([]byte, error) {
 	if c.conn == nil {
 		return nil, os.ErrClosed
 	}
-	return c.ask()
+	return c.get()
 }

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-const patience = 10 * time.Second
+const requestTimeout = 10 * time.Second
 
-// client is one kept-alive connection, made when it is needed.
+// client is one keep-alive connection, opened on demand.
 type client struct {
 	dialer  net.Dialer
 	to      string
@@ -23,13 +23,13 @@ type client struct {
 }
 
 func newClient(to, path, from string) *client {
-	// Whether a peer is still there is asked by who is measured.
-	made := &client{to: to, dialer: net.Dialer{Timeout: patience, KeepAlive: -1}}
-	made.request = []byte(fmt.Sprintf("GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, to))
+	// Disable TCP keepalive: probing idle connections is the gateway's job.
+	c := &client{to: to, dialer: net.Dialer{Timeout: requestTimeout, KeepAlive: -1}}
+	c.request = []byte(fmt.Sprintf("GET %s HTTP/1.1\r\nHost: %s\r\n\r\n", path, to))
 	if from != "" {
-		made.dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)}
+		c.dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(from)}
 	}
-	return made
+	return c
 }
 
 func (c *client) connect() error {
@@ -51,20 +51,20 @@ func (c *client) close() {
 	}
 }
 
-// ask sends one request and returns the body of its answer. Whatever is not a 200 is an error.
-func (c *client) ask() ([]byte, error) {
+// get sends one request and returns the response body. Any status other than 200 is an error.
+func (c *client) get() ([]byte, error) {
 	if err := c.connect(); err != nil {
 		return nil, err
 	}
-	c.conn.SetDeadline(time.Now().Add(patience))
-	body, keep, err := c.exchange()
-	if err != nil || !keep {
+	c.conn.SetDeadline(time.Now().Add(requestTimeout))
+	body, keepAlive, err := c.exchange()
+	if err != nil || !keepAlive {
 		c.close()
 	}
 	return body, err
 }
 
-func (c *client) exchange() (body []byte, keep bool, err error) {
+func (c *client) exchange() (body []byte, keepAlive bool, err error) {
 	if _, err := c.conn.Write(c.request); err != nil {
 		return nil, false, err
 	}
@@ -76,47 +76,47 @@ func (c *client) exchange() (body []byte, keep bool, err error) {
 		return nil, false, err
 	}
 	if head.status != 200 {
-		return nil, head.keep, fmt.Errorf("status %d: %.80s", head.status, body)
+		return nil, head.keepAlive, fmt.Errorf("status %d: %.80s", head.status, body)
 	}
-	return body, head.keep, nil
+	return body, head.keepAlive, nil
 }
 
 type head struct {
-	status, length int
-	chunked, keep  bool
+	status, length     int
+	chunked, keepAlive bool
 }
 
-// readHead reads a response up to its body, which must have a length or come in chunks.
-func readHead(reader *bufio.Reader) (found head, err error) {
+// readHead reads the status line and headers. The body must have a Content-Length or be chunked.
+func readHead(reader *bufio.Reader) (result head, err error) {
 	line, err := reader.ReadSlice('\n')
 	if err != nil {
-		return found, err
+		return result, err
 	}
 	if len(line) < 12 {
-		return found, errors.New("no HTTP")
+		return result, errors.New("malformed HTTP status line")
 	}
-	if found.status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return found, errors.New("no HTTP")
+	if result.status, err = strconv.Atoi(string(line[9:12])); err != nil {
+		return result, errors.New("malformed HTTP status line")
 	}
-	found.keep = true
+	result.keepAlive = true
 	for {
 		if line, err = reader.ReadSlice('\n'); err != nil {
-			return found, err
+			return result, err
 		}
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 {
-			return found, nil
+			return result, nil
 		}
 		name, value, _ := bytes.Cut(line, []byte(":"))
 		switch value = bytes.TrimSpace(value); {
 		case bytes.EqualFold(name, []byte("content-length")):
-			if found.length, err = strconv.Atoi(string(value)); err != nil {
-				return found, err
+			if result.length, err = strconv.Atoi(string(value)); err != nil {
+				return result, err
 			}
 		case bytes.EqualFold(name, []byte("transfer-encoding")):
-			found.chunked = bytes.EqualFold(value, []byte("chunked"))
+			result.chunked = bytes.EqualFold(value, []byte("chunked"))
 		case bytes.EqualFold(name, []byte("connection")) && bytes.EqualFold(value, []byte("close")):
-			found.keep = false
+			result.keepAlive = false
 		}
 	}
 }
@@ -134,7 +134,7 @@ func readBody(reader *bufio.Reader, head head) (body []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		chunk, err := readExactly(reader, int(length)+2) // and the end of its line
+		chunk, err := readExactly(reader, int(length)+2) // including the trailing CRLF
 		if err != nil || length == 0 {
 			return body, err
 		}

@@ -1,7 +1,7 @@
-// Command load makes requests at a fixed rate, answers them, or holds connections, and reports as JSON.
+// Command load sends requests at a fixed rate, serves them, or holds idle connections, and reports as JSON.
 //
-// It speaks plain HTTP/1.1 over sockets of its own: on a small machine every microsecond that a richer client takes is
-// one that the measured program doesn't get.
+// It implements minimal HTTP/1.1 on raw sockets: on a small machine, CPU time spent by a full HTTP client would be
+// taken from the process being measured.
 package main
 
 import (
@@ -12,10 +12,10 @@ import (
 )
 
 func main() {
-	// One thread of Go code: a second one would spend the measured program's cores on looking for work.
+	// Use one thread: a second one would spin in the scheduler on cores that the measured process needs.
 	runtime.GOMAXPROCS(1)
-	modes := map[string]func([]string) error{"ask": ask, "serve": serve, "hold": hold}
-	mode := func([]string) error { return fmt.Errorf("usage: load ask|serve|hold [flags]") }
+	modes := map[string]func([]string) error{"request": sendRequests, "serve": serve, "hold": hold}
+	mode := func([]string) error { return fmt.Errorf("usage: load request|serve|hold [flags]") }
 	arguments := os.Args[1:]
 	if len(arguments) > 0 && modes[arguments[0]] != nil {
 		mode, arguments = modes[arguments[0]], arguments[1:]

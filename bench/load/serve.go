@@ -9,21 +9,21 @@ import (
 	"time"
 )
 
-// serve answers every request with the name of who was asked, until it is killed.
+// serve responds to every request with the backend's name, until it is killed.
 func serve(arguments []string) error {
 	flags := flag.NewFlagSet("serve", flag.ExitOnError)
-	after := flags.Duration("after", 0, "time that an answer takes")
+	after := flags.Duration("after", 0, "delay before each response")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	for _, one := range flags.Args() { // name=address:port
-		name, at, _ := bytes.Cut([]byte(one), []byte("="))
+	for _, item := range flags.Args() { // name=address:port
+		name, at, _ := bytes.Cut([]byte(item), []byte("="))
 		listener, err := net.Listen("tcp", string(at))
 		if err != nil {
 			return err
 		}
-		answer := []byte(fmt.Sprintf("HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%s", len(name), name))
-		go accept(listener, answer, *after)
+		response := []byte(fmt.Sprintf("HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%s", len(name), name))
+		go accept(listener, response, *after)
 	}
 	if err := report(map[string]any{"ready": flags.Args()}); err != nil {
 		return err
@@ -31,19 +31,19 @@ func serve(arguments []string) error {
 	select {}
 }
 
-func accept(listener net.Listener, answer []byte, after time.Duration) {
+func accept(listener net.Listener, response []byte, after time.Duration) {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
 			time.Sleep(time.Millisecond)
 			continue
 		}
-		go answerAll(conn, answer, after)
+		go handleConnection(conn, response, after)
 	}
 }
 
-// answerAll reads requests without a body, one after the other.
-func answerAll(conn net.Conn, answer []byte, after time.Duration) {
+// handleConnection serves consecutive requests, which must not have a body.
+func handleConnection(conn net.Conn, response []byte, after time.Duration) {
 	defer conn.Close()
 	reader := bufio.NewReaderSize(conn, 2048)
 	for {
@@ -57,7 +57,7 @@ func answerAll(conn net.Conn, answer []byte, after time.Duration) {
 		if after > 0 {
 			time.Sleep(after)
 		}
-		if _, err := conn.Write(answer); err != nil {
+		if _, err := conn.Write(response); err != nil {
 			return
 		}
 	}

@@ -1,4 +1,4 @@
-# The shop of examples/, with two components that keep streams open, and one that uses everything from inside.
+# The example shop, plus two streaming echo servers and a client that calls every component from inside the app.
 components:
   web: {root: web, publish: true, health: {type: http, path: /health, interval: 1s}}
   api: {root: api, health: {type: http, path: /health, interval: 1s}}

@@ -1,4 +1,4 @@
-"""The Docker engine of the rows that need one."""
+"""Location of the Docker engine for the benchmarks that need one."""
 
 import os
 import subprocess
@@ -9,8 +9,8 @@ ROOT = Path(__file__).parents[1]
 
 
 def engine_url() -> str:
-    """That of `DOCKER_HOST`, else the one of `make machine`."""
-    if given := os.environ.get("DOCKER_HOST", ""):
-        return given
+    """Return `DOCKER_HOST`, or else the URL of the engine that `make machine` started."""
+    if url := os.environ.get("DOCKER_HOST", ""):
+        return url
     machine = (sys.executable, str(ROOT / "setup" / "machine.py"), "host")
     return subprocess.run(machine, capture_output=True, text=True, check=True).stdout.strip()
