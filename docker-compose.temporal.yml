@@ -1,9 +1,9 @@
-# IARNet beyond one machine: Temporal and the store on PostgreSQL, and APIs and workers of ours that share them.
+# IARNet API and worker processes that share Temporal and PostgreSQL.
 #
 #   docker compose --file docker-compose.temporal.yml up --build --detach
 #   docker compose --file docker-compose.temporal.yml up --detach --scale api=2 --scale runner=2
 #
-# docs/how-to/beyond-one-machine.md says how workers on other hosts join. Everything is published on loopback.
+# docs/how-to/beyond-one-machine.md explains how to add workers on other hosts. Everything is published on loopback.
 name: iarnet
 
 x-postgresql: &postgresql
@@ -51,7 +51,7 @@ services:
     image: temporalio/admin-tools:1.32.0
     environment: *schema
     entrypoint: ["/bin/sh", "-euc"]
-    # Again does no harm: what is there is kept, and what is older is brought up to this version.
+    # Idempotent: existing schemas are kept and upgraded to this version.
     command:
       - |
         for name in temporal temporal_visibility; do
@@ -72,7 +72,7 @@ services:
       DB_PORT: 5432
       POSTGRES_USER: iarnet
       POSTGRES_PWD: ${IARNET_POSTGRES_PASSWORD:-iarnet}
-      # For good: it can't be changed once there are runs.
+      # Cannot be changed once workflows exist.
       NUM_HISTORY_SHARDS: 16
       BIND_ON_IP: 0.0.0.0
       DYNAMIC_CONFIG_FILE_PATH: /etc/temporal/iarnet/dynamicconfig.yaml
@@ -100,8 +100,8 @@ services:
         condition: service_healthy
     restart: unless-stopped
 
-  # Any number of them: the first is at http://localhost:8083, the next one port higher. They read the logs of this
-  # host's engine themselves, under the name of its worker.
+  # Scalable: the first replica is at http://localhost:8083 and each further one a port higher. They use the worker's
+  # node name to read container logs from this host's engine.
   api:
     <<: *iarnet
     command: ["api"]
@@ -126,8 +126,8 @@ services:
       temporal:
         condition: service_healthy
 
-  # This host's engine, one per host: its gateway listens in the host's network. What it alone can do waits for its
-  # name, so that stays.
+  # One per host. It manages the host's engine, and its gateway uses host networking. Its task queue depends on its
+  # name, so the name is fixed.
   worker:
     <<: *iarnet
     command: ["worker"]
@@ -146,8 +146,8 @@ services:
       api:
         condition: service_healthy
 
-  # Any number of them: they decide and record. What only one node can do is not theirs, as their names don't stay:
-  # engines that are registered belong to the worker above.
+  # Scalable workers for workflows and database activities. They have no stable names, so registered providers belong
+  # to the worker above.
   runner:
     <<: *iarnet
     command: ["worker"]

@@ -2,7 +2,7 @@
 FROM python:3.11-slim AS build
 WORKDIR /source
 COPY requirements.lock pyproject.toml README.md ./
-# What was tested together; the lock also has what only tests need.
+# Use the lock as constraints only, because it also lists the test dependencies.
 RUN python -m venv /opt/iarnet \
  && grep -oE '^[A-Za-z0-9._-]+==[^ ;]+' requirements.lock > /tmp/constraints.txt
 COPY iarnet iarnet
@@ -10,13 +10,13 @@ COPY workflows workflows
 COPY activities activities
 COPY workers workers
 COPY api api
-# xds-protos has old copies of what the last two have, and which comes last is chance.
+# xds-protos ships outdated copies of these two packages' files, so reinstall them last.
 RUN /opt/iarnet/bin/pip install --no-cache-dir --constraint /tmp/constraints.txt . \
  && /opt/iarnet/bin/pip install --no-cache-dir --constraint /tmp/constraints.txt --no-deps --force-reinstall \
     googleapis-common-protos opentelemetry-proto
 
 FROM python:3.11-slim
-# git and ssh bring code and reach engines elsewhere.
+# Git fetches repositories; SSH also reaches remote engines.
 RUN apt-get update \
  && apt-get install --yes --no-install-recommends ca-certificates git openssh-client \
  && rm -rf /var/lib/apt/lists/*

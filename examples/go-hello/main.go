@@ -1,4 +1,4 @@
-// Command hello greets whoever asks.
+// Command hello serves a greeting.
 package main
 
 import (

@@ -1,4 +1,4 @@
-"""Where texts wait and counts are kept: Redis lists and hashes."""
+"""The queue and the word counts, in Redis lists and hashes."""
 
 import json
 import os
@@ -42,7 +42,7 @@ def finish(number: str, counts: dict[str, int]) -> None:
 
 
 def put_back() -> None:
-    """What a worker that was killed had taken."""
+    """Requeue the texts that a killed worker had taken."""
     while store.lmove(TAKEN, WAITING, "RIGHT", "LEFT"):
         pass
 

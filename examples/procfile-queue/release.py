@@ -1,4 +1,4 @@
-"""Runs once before a release: the words that don't count."""
+"""Runs once before a release: stores the stop words."""
 
 import queue_store
 

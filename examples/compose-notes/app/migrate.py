@@ -1,4 +1,4 @@
-"""Creates what the notes need, once; again changes nothing."""
+"""Create the notes table. Running it again changes nothing."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""Notes on a page, and as JSON under /notes: the standard library's server before PostgreSQL."""
+"""Notes on a page, and as JSON under /notes: the standard library's server with PostgreSQL."""
 
 import html
 import json

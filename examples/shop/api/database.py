@@ -17,7 +17,7 @@ readers = ConnectionPool(DATABASE_URL, kwargs=CONNECTIONS, timeout=20, open=Fals
 
 
 def read(sql: str, *values: Any) -> list[dict[str, Any]]:
-    """Each connection that is kept may have been closed meanwhile, as the database was replaced."""
+    """Retry, because a pooled connection may have been closed when the database was replaced."""
     for _ in range(readers.max_size):
         with readers.connection() as connection, suppress(psycopg.OperationalError):
             return connection.execute(sql, values).fetchall()
@@ -25,7 +25,7 @@ def read(sql: str, *values: Any) -> list[dict[str, Any]]:
 
 
 def query(sql: str, *values: Any) -> list[dict[str, Any]]:
-    """On a new connection, for what must not be tried twice."""
+    """Use a new connection, for statements that must not be retried."""
     with psycopg.connect(DATABASE_URL, **CONNECTIONS) as connection:
         cursor = connection.execute(sql, values)
         return cursor.fetchall() if cursor.description else []

@@ -15,7 +15,7 @@ from pydantic import BaseModel
 
 import database
 
-# A connection that has been idle may have been closed meanwhile, as Redis was replaced: then once more, on a new one.
+# An idle connection may have been closed when Redis was replaced, so retry once on a new one.
 CONNECTIONS = {"socket_timeout": 20, "retry_on_error": [redis.ConnectionError]}
 cache = redis.Redis.from_url(os.environ["REDIS_URL"], decode_responses=True, **CONNECTIONS)
 
@@ -87,7 +87,7 @@ def place(new: NewOrder) -> dict[str, Any]:
 
 @app.get("/api/status")
 def status(response: Response) -> dict[str, bool]:
-    """What works, from asking each part for something; the worker is asked to process an order."""
+    """Check each component with a real request; the worker must process an order."""
     state = {"api": True, "database": _database_works(), "cache": _cache_works()}
     state["worker"] = state["database"] and state["cache"] and _worker_works()
     response.status_code = 200 if all(state.values()) else 503

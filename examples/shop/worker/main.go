@@ -56,7 +56,7 @@ func run(ctx context.Context) error {
 	return work(ctx, db, cache)
 }
 
-// waitFor asks until the first good answer, for as long as patience lasts.
+// waitFor retries until the first success or the timeout.
 func waitFor(ctx context.Context, name string, ask func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
