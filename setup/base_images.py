@@ -1,4 +1,4 @@
-"""The base images that get a stand-in, and what of this machine goes into them."""
+"""The base images that can be substituted, and the host files that go into each substitute."""
 
 import re
 import shutil
@@ -10,97 +10,97 @@ from pathlib import Path
 CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
 MOZILLA = Path("/usr/share/ca-certificates/mozilla")
 
-Files = list[tuple[Path | str, str]]  # a path of this machine or a text, and its place in the build context
+Files = list[tuple[Path | str, str]]  # (host path or literal text, path in the build context)
 
 
 @dataclass(frozen=True)
 class Image:
-    """A folder under `images/`, and the names it stands in for; the first is the one that is pulled instead.
+    """A build directory under `images/` and the tags that it provides. The first tag is pulled if possible.
 
-    `material` returns what the Dockerfile copies from this machine, and a word that changes when that changes.
-    `real`: it has what its names say, and stays as it is.
+    `context_files` returns a version string and the host files that the Dockerfile copies. `exact` marks an image
+    whose software matches its tags, so it is never rebuilt.
     """
 
     folder: str
     tags: tuple[str, ...]
     base: str | None = "debian"
     core: bool = True
-    material: Callable[[], tuple[str, Files]] = lambda: ("", [])
-    real: bool = False
+    context_files: Callable[[], tuple[str, Files]] = lambda: ("", [])
+    exact: bool = False
 
 
-def certificates() -> tuple[str, Files]:
-    """What this machine trusts beyond Debian's own list, so that pip and npm in a build reach the same registries."""
+def collect_certificates() -> tuple[str, Files]:
+    """Collect the CA certificates that this host trusts beyond Debian's, so that builds reach the same mirrors."""
     usual = {file.read_text().strip() for file in MOZILLA.glob("*.crt")}
-    blocks = re.findall("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", _text(CA_BUNDLE), re.DOTALL)
+    blocks = re.findall("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", _read_text(CA_BUNDLE), re.DOTALL)
     extra = sorted(set(blocks) - usual)
     files: Files = [("Certificates that the building machine trusts.\n", "certificates/README")]
     files += [(f"{block}\n", f"certificates/host-{number:02}.crt") for number, block in enumerate(extra)]
     return "".join(extra), files
 
 
-def busybox() -> tuple[str, Files]:
-    """The static binary."""
+def collect_busybox() -> tuple[str, Files]:
+    """Collect the static BusyBox binary."""
     path = Path(shutil.which("busybox") or "/bin/busybox")
     return str(path.stat().st_size if path.exists() else 0), [(path, "busybox")]
 
 
-def node() -> tuple[str, Files]:
-    """This machine's Node and npm; without them the Dockerfile takes Debian's."""
+def collect_node() -> tuple[str, Files]:
+    """Collect this host's Node and npm. Without them the Dockerfile installs Debian's."""
     files: Files = [("Copied from the building machine.\n", "tree/README")]
     if not shutil.which("node"):
         return "", files
-    executable = Path(_output("node", "-p", "process.execPath"))
+    executable = Path(_run("node", "-p", "process.execPath"))
     modules = executable.parent.parent / "lib" / "node_modules"
     present = [name for name in ("npm", "corepack") if (modules / name).is_dir()]
     files += [(executable, "tree/bin/node"), *((modules / name, f"tree/lib/node_modules/{name}") for name in present)]
-    return _output("node", "--version"), files
+    return _run("node", "--version"), files
 
 
-def golang() -> tuple[str, Files]:
-    """This machine's Go tree; without it the Dockerfile takes Debian's, which is years older."""
+def collect_go() -> tuple[str, Files]:
+    """Collect this host's Go toolchain. Without it the Dockerfile installs Debian's much older one."""
     files: Files = [("Copied from the building machine.\n", "tree/README")]
     if not shutil.which("go"):
         return "", files
-    return _output("go", "env", "GOVERSION"), [*files, (Path(_output("go", "env", "GOROOT")), "tree/go")]
+    return _run("go", "env", "GOVERSION"), [*files, (Path(_run("go", "env", "GOROOT")), "tree/go")]
 
 
-def rust() -> tuple[str, Files]:
-    """This machine's toolchain; without it the Dockerfile takes Debian's, which is years older."""
+def collect_rust() -> tuple[str, Files]:
+    """Collect this host's Rust toolchain. Without it the Dockerfile installs Debian's much older one."""
     files: Files = [("Copied from the building machine.\n", "tree/README")]
     if not shutil.which("rustc"):
         return "", files
-    root = Path(_output("rustc", "--print", "sysroot"))
+    root = Path(_run("rustc", "--print", "sysroot"))
     programs: Files = [(root / "bin" / name, f"tree/bin/{name}") for name in ("cargo", "rustc")]
-    return _output("rustc", "--version"), [*files, *programs, (root / "lib", "tree/lib")]
+    return _run("rustc", "--version"), [*files, *programs, (root / "lib", "tree/lib")]
 
 
-def micromamba() -> tuple[str, Files]:
-    """It is a single file."""
+def collect_micromamba() -> tuple[str, Files]:
+    """Collect the micromamba binary."""
     return "", [(Path(shutil.which("micromamba") or ""), "micromamba")]
 
 
-def _conda(folder: str, tags: tuple[str, ...], *packages: str) -> Image:
-    """Programs of conda-forge in the versions that the names say."""
-    listed = "".join(f"{package}\n" for package in packages)
-    material: Files = [(listed, "packages.txt")]
-    return Image(f"conda-{folder}", tags, base="conda", material=lambda: (listed, material), real=True)
+def _conda_image(folder: str, tags: tuple[str, ...], *packages: str) -> Image:
+    """Describe an image with conda-forge packages in the versions that its tags name."""
+    package_list = "".join(f"{package}\n" for package in packages)
+    files: Files = [(package_list, "packages.txt")]
+    return Image(f"conda-{folder}", tags, base="conda", context_files=lambda: (package_list, files), exact=True)
 
 
 def _tags(name: str, versions: str) -> tuple[str, ...]:
     return tuple(f"{name}:{version}" for version in versions.split())
 
 
-# The aliases are what Dockerfiles ask for most. The software inside is one version, Debian's or this machine's: good
-# for running an application, not for telling 3.12 from 3.13. A base comes before what needs it, large before small.
+# The extra tags are those that Dockerfiles use most. All have the same software version, Debian's or this host's. A
+# base is listed before the images that need it, and large images before small ones.
 IMAGES = (
     Image(
         "debian",
         _tags("debian", "bookworm-slim bookworm 12-slim 12 stable-slim latest"),
         base=None,
-        material=certificates,
+        context_files=collect_certificates,
     ),
-    Image("busybox", _tags("busybox", "stable 1 latest"), base=None, material=busybox),
+    Image("busybox", _tags("busybox", "stable 1 latest"), base=None, context_files=collect_busybox),
     Image("postgres", _tags("postgres", "15 16 17 15-alpine 16-alpine 17-alpine 15-bookworm 16-bookworm latest")),
     Image(
         "python",
@@ -112,13 +112,13 @@ IMAGES = (
         "golang",
         _tags("golang", "1 1.26 1.25 1.24 1.23 1.22 1.21 1-bookworm 1.26-bookworm 1.25-bookworm latest 1-alpine")
         + _tags("golang", "1.26-alpine 1.25-alpine 1.24-alpine 1.23-alpine 1.22-alpine 1.21-alpine alpine"),
-        material=golang,
+        context_files=collect_go,
     ),
     Image(
         "node",
         _tags("node", "20-slim 18-slim 22-slim 24-slim lts-slim slim 20-bookworm-slim 22-bookworm-slim")
         + _tags("node", "18 20 22 24 lts 18-alpine 20-alpine 22-alpine 24-alpine lts-alpine alpine"),
-        material=node,
+        context_files=collect_node,
     ),
     Image("nginx", _tags("nginx", "stable alpine stable-alpine 1-alpine 1.25-alpine 1.27-alpine 1 mainline latest")),
     Image("temurin-jdk", _tags("eclipse-temurin", "17-jdk 17 17-jdk-jammy 17-jdk-alpine"), core=False),
@@ -134,32 +134,34 @@ IMAGES = (
     Image("nats", _tags("nats", "2 2-alpine alpine latest"), core=False),
 )
 
-# More languages, for those who measure with projects of all kinds (`bench.building`); nothing else needs them.
+# Further languages, needed only by `bench.generated_images`.
 TOOLCHAINS = (
-    Image("rust", _tags("rust", "1-slim-bookworm 1 slim 1-bookworm"), material=rust),
+    Image("rust", _tags("rust", "1-slim-bookworm 1 slim 1-bookworm"), context_files=collect_rust),
     Image("php", (*_tags("php", "8.2-apache 8.3-apache 8.4-apache 8.2-cli 8.3-cli 8.4-cli"), "composer:2")),
     Image("wildfly", ("quay.io/wildfly/wildfly:30.0.1.Final-jdk17",), base="maven"),
 )
 
 if shutil.which("micromamba"):
     TOOLCHAINS += (
-        Image("conda", ("iarnet-conda",), material=micromamba),
+        Image("conda", ("iarnet-conda",), context_files=collect_micromamba),
         *(
-            _conda("python", _tags("python", f"{v}-slim {v} {v}-slim-bookworm {v}-alpine"), f"python={v}", "pip")
+            _conda_image(
+                "python", _tags("python", f"{v}-slim {v} {v}-slim-bookworm {v}-alpine"), f"python={v}", "pip"
+            )
             for v in ("3.12", "3.13", "3.14")
         ),
         *(
-            _conda("node", _tags("node", f"{v}-slim {v} {v}-alpine {v}-bookworm-slim"), f"nodejs={v}")
+            _conda_image("node", _tags("node", f"{v}-slim {v} {v}-alpine {v}-bookworm-slim"), f"nodejs={v}")
             for v in ("22", "24")
         ),
         *(
-            _conda("java", _tags("eclipse-temurin", f"{v}-jdk {v} {v}-jre {v}-jre-alpine"), f"openjdk={v}")
+            _conda_image("java", _tags("eclipse-temurin", f"{v}-jdk {v} {v}-jre {v}-jre-alpine"), f"openjdk={v}")
             for v in ("21", "25")
         ),
-        _conda("java", _tags("maven", "3-eclipse-temurin-21 3.9-eclipse-temurin-21"), "openjdk=21", "maven"),
-        _conda("bun", _tags("oven/bun", "1 latest 1-slim 1-alpine"), "bun"),
-        _conda("mongo", _tags("mongo", "8 7 6 5 8.0 7.0 6.0 latest"), "mongodb", "pymongo"),
-        _conda(
+        _conda_image("java", _tags("maven", "3-eclipse-temurin-21 3.9-eclipse-temurin-21"), "openjdk=21", "maven"),
+        _conda_image("bun", _tags("oven/bun", "1 latest 1-slim 1-alpine"), "bun"),
+        _conda_image("mongo", _tags("mongo", "8 7 6 5 8.0 7.0 6.0 latest"), "mongodb", "pymongo"),
+        _conda_image(
             "postgres",
             (*_tags("pgvector/pgvector", "pg18 pg17 pg16 pg15"), *_tags("postgres", "18 18-alpine")),
             "postgresql",
@@ -168,9 +170,9 @@ if shutil.which("micromamba"):
     )
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     return path.read_text() if path.exists() else ""
 
 
-def _output(*argv: str) -> str:
+def _run(*argv: str) -> str:
     return subprocess.run(argv, capture_output=True, text=True, timeout=30, check=True).stdout.strip()

@@ -1,4 +1,4 @@
-"""The Docker engine: the one the machine already runs, else a private one that outlives this process."""
+"""Find a running Docker engine, or start a private one that outlives this process."""
 
 import json
 import os
@@ -10,63 +10,66 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from packages import require
-from paths import Stopwatch, cache_directory, log_path, runtime_directory, say
+from packages import require_programs
+from paths import Stopwatch, cache_directory, log_path, print_progress, runtime_directory
 
 NO_ENGINE = (
-    "No Docker engine answers, neither at DOCKER_HOST nor where the docker command looks. Start Docker, or let this "
-    "user use it (on Linux: the group `docker`). Run as root on Debian, this installs and starts a private engine."
+    "No Docker engine responds at DOCKER_HOST or the Docker CLI's default address. Start Docker, or "
+    "give this user access (on Linux, the group `docker`). As root on Debian, this command installs "
+    "and starts a private engine."
 )
 READY_SECONDS = 60
 STOP_SECONDS = 30
-APART = ("DOCKER-USER", "-j", "DOCKER-ISOLATION-STAGE-1")
-"""A second way to what keeps networks apart: the engine takes its own away whenever it makes one (decision 0069)."""
+ISOLATION_RULE = ("DOCKER-USER", "-j", "DOCKER-ISOLATION-STAGE-1")
+"""A second jump to the network isolation chain: Docker removes its own whenever it creates a network."""
 
 
 def find_host() -> str | None:
-    """The first engine that answers: `DOCKER_HOST`, the CLI's context, the default socket, our own."""
-    candidates = (os.environ.get("DOCKER_HOST"), _context_host(), "unix:///var/run/docker.sock", _own_host())
-    return next((host for host in candidates if host and _answers(host)), None)
+    """Return the first engine that responds: `DOCKER_HOST`, the CLI's context, the default socket, or ours."""
+    candidates = (os.environ.get("DOCKER_HOST"), _context_host(), "unix:///var/run/docker.sock", _private_host())
+    return next((host for host in candidates if host and _is_responding(host)), None)
 
 
-def engine_up() -> str:
+def start_engine() -> str:
     """Return the host of a running engine, after starting a private one if there was none."""
     if host := find_host():
         return host
     if os.geteuid() != 0:
         raise SystemExit(NO_ENGINE)
-    require({"dockerd": "docker.io", "docker": "docker.io", "iptables": "iptables", "ip": "iproute2", "ps": "procps"})
-    if host := find_host():  # installing the package may have started the machine's own
+    require_programs(
+        {"dockerd": "docker.io", "docker": "docker.io", "iptables": "iptables", "ip": "iproute2", "ps": "procps"}
+    )
+    if host := find_host():  # installing the package may have started the system engine
         return host
     watch = Stopwatch()
-    _clear_remains()
+    _remove_stale_files()
     process = _launch()
     deadline = time.monotonic() + READY_SECONDS
-    while not _answers(_own_host()):
+    while not _is_responding(_private_host()):
         if process.poll() is not None or time.monotonic() > deadline:
             raise SystemExit(f"dockerd did not come up within {READY_SECONDS} s; see {log_path('dockerd')}")
-        time.sleep(0.1)  # nothing but the socket tells that it is ready
-    if not (_iptables("--check", *APART) or _iptables("--insert", *APART)):
-        say("engine  it has other firewall rules than Docker 20.10: none is added")
-    say(f"engine  private dockerd started at {_own_host()} ({watch})")
-    return _own_host()
+        time.sleep(0.1)  # only the socket shows readiness
+    if not (_iptables("--check", *ISOLATION_RULE) or _iptables("--insert", *ISOLATION_RULE)):
+        print_progress("engine  no isolation rule added: the firewall chains differ from Docker 20.10's")
+    print_progress(f"engine  private dockerd started at {_private_host()} ({watch})")
+    return _private_host()
 
 
-def engine_down() -> None:
-    """End our own engine, if it runs; any other is left alone."""
-    pid = _own_pid()
+def stop_engine() -> None:
+    """Stop the private engine if it is running. Other engines are not touched."""
+    pid = _private_pid()
     if pid is None:
-        say("engine  no private dockerd is running")
+        print_progress("engine  no private dockerd is running")
         return
     os.kill(pid, signal.SIGTERM)
     deadline = time.monotonic() + STOP_SECONDS
-    while _own_pid() == pid:
+    while _private_pid() == pid:
         if time.monotonic() > deadline:
             raise SystemExit(f"dockerd {pid} still runs {STOP_SECONDS} s after SIGTERM; see {log_path('dockerd')}")
         time.sleep(0.1)
     _unmount_data()
-    _iptables("--delete", *APART)
-    say(f"engine  private dockerd {pid} ended")
+    _iptables("--delete", *ISOLATION_RULE)
+    print_progress(f"engine  private dockerd {pid} stopped")
 
 
 def _launch() -> subprocess.Popen[bytes]:
@@ -74,10 +77,10 @@ def _launch() -> subprocess.Popen[bytes]:
     data.mkdir(exist_ok=True)
     run.mkdir(mode=0o711, exist_ok=True)
     argv = ["dockerd", "--data-root", str(data), "--exec-root", str(run / "exec")]
-    argv += ["--host", _own_host(), "--pidfile", str(_pid_path())]
-    environment = {"GOGC": "400", **os.environ}  # a seventh less CPU time for some 30 MB more
+    argv += ["--host", _private_host(), "--pidfile", str(_pid_path())]
+    environment = {"GOGC": "400", **os.environ}  # 14 % less CPU time for about 30 MB more memory
     with log_path("dockerd").open("ab") as log, open(os.devnull, "rb") as nothing:
-        # A session of its own, so that ending `make` (a signal to its process group) doesn't end the engine.
+        # A new process session, so that a signal to make's process group does not stop the engine.
         return subprocess.Popen(
             argv, stdin=nothing, stdout=log, stderr=log, cwd="/", env=environment, start_new_session=True
         )
@@ -87,40 +90,40 @@ def _iptables(*words: str) -> bool:
     return subprocess.run(["iptables", "--wait", *words], capture_output=True, check=False).returncode == 0
 
 
-def _clear_remains() -> None:
-    """Remove what a killed engine left: dockerd takes any living process under an old pid for itself and refuses."""
-    if _own_pid() is None:
+def _remove_stale_files() -> None:
+    """Remove stale pid files and sockets; dockerd refuses to start if an old pid belongs to any live process."""
+    if _private_pid() is None:
         _pid_path().unlink(missing_ok=True)
     containerd = runtime_directory() / "exec" / "containerd" / "containerd.pid"
-    if not _runs(containerd, str(runtime_directory())):
+    if not _find_process(containerd, str(runtime_directory())):
         containerd.unlink(missing_ok=True)
-    Path(_own_host().removeprefix("unix://")).unlink(missing_ok=True)
+    Path(_private_host().removeprefix("unix://")).unlink(missing_ok=True)
 
 
 def _unmount_data() -> None:
-    """An engine that was once killed leaves its data directory mounted onto itself when it ends properly later."""
+    """Unmount the data directory, which an engine leaves mounted if it was killed earlier."""
     data = str(cache_directory() / "engine")
     mounts = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
     for mount in sorted((mount for mount in mounts if f"{mount}/".startswith(f"{data}/")), reverse=True):
         subprocess.run(["umount", "--lazy", mount], check=False)
 
 
-def _own_pid() -> int | None:
-    return _runs(_pid_path(), str(_pid_path()))
+def _private_pid() -> int | None:
+    return _find_process(_pid_path(), str(_pid_path()))
 
 
-def _runs(pid_file: Path, mark: str) -> int | None:
-    """The pid in the file, if that process lives and names `mark` on its command line; pids get reused."""
+def _find_process(pid_file: Path, marker: str) -> int | None:
+    """Return the pid in the file if that process is alive and has `marker` in its command line; pids are reused."""
     with suppress(OSError, ValueError):
         pid = int(pid_file.read_text())
-        if mark.encode() in Path(f"/proc/{pid}/cmdline").read_bytes():
+        if marker.encode() in Path(f"/proc/{pid}/cmdline").read_bytes():
             return pid
     return None
 
 
-def _answers(host: str) -> bool:
+def _is_responding(host: str) -> bool:
     if host.startswith("unix://"):
-        return _answers_ping(host.removeprefix("unix://"))
+        return _ping(host.removeprefix("unix://"))
     if not shutil.which("docker"):
         return False
     with suppress(subprocess.TimeoutExpired):
@@ -129,8 +132,8 @@ def _answers(host: str) -> bool:
     return False
 
 
-def _answers_ping(path: str) -> bool:
-    """Ask without the CLI: it may not be installed yet."""
+def _ping(path: str) -> bool:
+    """Ping the engine without the CLI, which may not be installed yet."""
     with suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(5)
         connection.connect(path)
@@ -148,7 +151,7 @@ def _context_host() -> str | None:
     return None
 
 
-def _own_host() -> str:
+def _private_host() -> str:
     return f"unix://{runtime_directory() / 'docker.sock'}"
 
 

@@ -1,7 +1,7 @@
-"""Programs that only tests need: built with Go from what a `go.sum` names by hash.
+"""Test-only programs, built with Go from the sources that a `go.sum` pins.
 
-`pebble`: an ACME server, and a DNS server for it. `temporal`: Temporal's server as in its image, which can use
-PostgreSQL, and the tool that makes its tables.
+`pebble` is an ACME server with a DNS server. `temporal` is Temporal's full server, which supports PostgreSQL, and its
+schema tool; it takes about seven minutes to build and only `make test-all` needs it.
 """
 
 import hashlib
@@ -9,16 +9,16 @@ import shutil
 from pathlib import Path
 from types import MappingProxyType
 
-from paths import Stopwatch, cache_directory, exclusively, run_logged, say
+from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
-NAMES = MappingProxyType({"pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}})
-"""Each is a folder here; what Go calls otherwise than everybody else is renamed."""
+PROGRAMS = MappingProxyType({"pebble": {}, "temporal": {"server": "temporal-server", "sql": "temporal-sql-tool"}})
+"""Source directory -> binaries to rename after the build."""
 
 BUILD_SECONDS = 1800
 
 
-def provide(name: str) -> Path | None:
-    """The folder with the programs of that name, built at first; None without Go."""
+def ensure_programs(name: str) -> Path | None:
+    """Return the directory with the named programs, building them on first use; None if Go is missing."""
     source = Path(__file__).parent / name
     digest = hashlib.sha256(b"".join((source / file).read_bytes() for file in ("go.mod", "go.sum")))
     folder = cache_directory() / name / digest.hexdigest()[:16]
@@ -27,22 +27,22 @@ def provide(name: str) -> Path | None:
     if not shutil.which("go"):
         return None
     watch = Stopwatch()
-    with exclusively(name):
+    with exclusive_lock(name):
         if not folder.exists():
             _build(name, source, folder)
-    say(f"{name:<7} built ({watch})")
+    print_progress(f"{name:<7} built ({watch})")
     return folder
 
 
 def _build(name: str, source: Path, folder: Path) -> None:
-    """Under another name until it is whole: a build may be killed."""
-    half = folder.with_suffix(".half")
-    shutil.rmtree(half, ignore_errors=True)
-    half.mkdir(parents=True)
-    # Without C there is nothing of this machine in it; the toolchain is the one that is here.
+    """Build into a temporary directory first, because the build may be killed."""
+    partial = folder.with_suffix(".partial")
+    shutil.rmtree(partial, ignore_errors=True)
+    partial.mkdir(parents=True)
+    # Without cgo the binaries don't depend on this host's libraries.
     settings = {"CGO_ENABLED": "0", "GOFLAGS": "-mod=readonly -trimpath", "GOTOOLCHAIN": "local"}
-    argv = ("go", "build", "-C", str(source), "-ldflags", "-s -w", "-o", f"{half}/", "tool")
+    argv = ("go", "build", "-C", str(source), "-ldflags", "-s -w", "-o", f"{partial}/", "tool")
     run_logged(name, argv, timeout=BUILD_SECONDS, env=settings)
-    for built, usual in NAMES[name].items():
-        (half / built).rename(half / usual)
-    half.rename(folder)
+    for built, new_name in PROGRAMS[name].items():
+        (partial / built).rename(partial / new_name)
+    partial.rename(folder)

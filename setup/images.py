@@ -1,7 +1,7 @@
-"""Base images: pulled where a registry can be reached, else built here from Debian packages.
+"""Base images: pulled if a registry is reachable, otherwise built as substitutes from Debian packages.
 
-A stand-in carries the label `iarnet.stand-in=true` and, as `iarnet.stand-in.key`, a hash of all that went into it: a
-changed Dockerfile rebuilds it and what stands on it. An image without the label is the real one and stays as it is.
+A substitute has the label `iarnet.stand-in=true`, and a hash of its inputs in `iarnet.stand-in.key`. A changed
+Dockerfile rebuilds it and the images based on it. An image without the label is never replaced.
 """
 
 import functools
@@ -17,32 +17,31 @@ from pathlib import Path
 from typing import IO
 
 from base_images import IMAGES, TOOLCHAINS, Image
-from packages import require
-from paths import Stopwatch, run_logged, say
+from packages import require_programs
+from paths import Stopwatch, print_progress, run_logged
 
 SUITE = "bookworm"
 ROOTFS = f"iarnet-rootfs:{SUITE}"
-FOLDER = Path(__file__).parent / "images"
+IMAGES_DIRECTORY = Path(__file__).parent / "images"
 PARALLEL = 2  # apt in two builds fills two cores and the disk
 PROBE_SECONDS = 10
 PULL_SECONDS = 600
 BUILD_SECONDS = 1800
 
 
-def provide(host: str, *, every: bool = False, toolchains: bool = False) -> None:
-    """Make the core images available in the engine (all of them with `every`, more languages with `toolchains`);
-    exits with the log of what failed."""
-    require({"docker": "docker.io"})
+def ensure_images(host: str, *, every: bool = False, toolchains: bool = False) -> None:
+    """Make the core images available, plus the optional ones with `every` and further languages with `toolchains`."""
+    require_programs({"docker": "docker.io"})
     watch = Stopwatch()
     images = Images(host)
     wanted = [image for image in IMAGES if every or image.core] + list(TOOLCHAINS if toolchains else ())
-    missing = images.missing(wanted)
+    missing = images.find_missing(wanted)
     if missing and images.can_pull():
         missing = images.pull(missing)
     if missing:
-        require({"mmdebstrap": "mmdebstrap", "busybox": "busybox-static"})
+        require_programs({"mmdebstrap": "mmdebstrap", "busybox": "busybox-static"})
         images.build(missing)
-    say(f"images  {len(wanted)} ready ({watch})")
+    print_progress(f"images  {len(wanted)} ready ({watch})")
 
 
 class Images:
@@ -51,37 +50,37 @@ class Images:
     def __init__(self, host: str) -> None:
         self._docker = ("docker", "--host", host)
 
-    def missing(self, wanted: Sequence[Image]) -> list[Image]:
-        """Those of which some name is neither a real image nor one built from the present files."""
-        present = self._present(tag for image in wanted for tag in image.tags)
+    def find_missing(self, wanted: Sequence[Image]) -> list[Image]:
+        """Return the images that have a tag which is neither pulled nor built from the current files."""
+        present = self._inspect_tags(tag for image in wanted for tag in image.tags)
 
-        def is_there(image: Image) -> bool:
+        def is_present(image: Image) -> bool:
             keys = [present.get(tag) for tag in image.tags]
-            return keys[0] == "real" or all(key in ("real", _key(image)) for key in keys)
+            return keys[0] == "real" or all(key in ("real", _input_hash(image)) for key in keys)
 
-        return [image for image in wanted if not is_there(image)]
+        return [image for image in wanted if not is_present(image)]
 
     def can_pull(self) -> bool:
-        """Ask once, with the smallest image: without a registry, each further try may cost its whole time limit."""
-        return self._pulled("busybox:stable", PROBE_SECONDS)
+        """Probe the registry once with the smallest image; without one, every pull would run into its timeout."""
+        return self._try_pull("busybox:stable", PROBE_SECONDS)
 
     def pull(self, images: Sequence[Image]) -> list[Image]:
-        """Pull the first name of each; return those that could not be had."""
+        """Pull the first tag of each image and return the images that failed."""
         with ThreadPoolExecutor(PARALLEL) as pool:
-            pulled = list(pool.map(lambda image: self._pulled(image.tags[0], PULL_SECONDS), images))
+            pulled = list(pool.map(lambda image: self._try_pull(image.tags[0], PULL_SECONDS), images))
         return [image for image, done in zip(images, pulled, strict=True) if not done]
 
     def build(self, images: Sequence[Image]) -> None:
-        """Build each after its base, some at a time."""
-        if any(image.folder == "debian" for image in images) and not self._present([ROOTFS]):
+        """Build the images in parallel, each after its base."""
+        if any(image.folder == "debian" for image in images) and not self._inspect_tags([ROOTFS]):
             self._import_rootfs()
-        present = self._present(tag for image in images for tag in image.tags)
+        present = self._inspect_tags(tag for image in images for tag in image.tags)
         taken = {tag for tag, key in present.items() if key == "real"}
         builds: dict[str, Future[None]] = {}
         running: list[Future[None]] = []
         with ThreadPoolExecutor(PARALLEL) as pool:
             for image in images:
-                # In the catalogue's order whoever waits for a base waits for a build that already runs: no deadlock.
+                # Bases come first in the list, so a build only waits for one that has started: no deadlock.
                 builds[image.folder] = pool.submit(self._build_after, builds.get(image.base or ""), image, taken)
                 running.append(builds[image.folder])
             for build in running:
@@ -91,15 +90,15 @@ class Images:
         if base:
             base.result()
         watch = Stopwatch()
-        labels = ("iarnet.stand-in=true", f"iarnet.stand-in.key={'real' if image.real else _key(image)}")
+        labels = ("iarnet.stand-in=true", f"iarnet.stand-in.key={'real' if image.exact else _input_hash(image)}")
         argv = [*self._docker, "build", "--force-rm", *(f"--label={label}" for label in labels)]
         argv += [f"--tag={tag}" for tag in image.tags if tag not in taken]
         with tempfile.TemporaryFile() as context:
             _write_context(image, context)
-            # The classic builder: Debian's docker.io lacks the plug-in that the other one needs.
+            # The legacy builder, because Debian's docker.io lacks the buildx plugin.
             env = {"DOCKER_BUILDKIT": "0"}
             run_logged(f"image-{image.folder}", [*argv, "-"], timeout=BUILD_SECONDS, env=env, stdin=context)
-        say(f"built   {image.tags[0]} ({watch})")
+        print_progress(f"built   {image.tags[0]} ({watch})")
 
     def _import_rootfs(self) -> None:
         watch = Stopwatch()
@@ -109,44 +108,46 @@ class Images:
             argv = ["mmdebstrap", "--variant=minbase", "--include=ca-certificates", SUITE, tar]
             run_logged("rootfs", argv, timeout=BUILD_SECONDS)
             run_logged("rootfs", [*self._docker, "import", tar, ROOTFS], timeout=BUILD_SECONDS)
-        say(f"built   {ROOTFS} ({watch})")
+        print_progress(f"built   {ROOTFS} ({watch})")
 
-    def _present(self, tags: Iterable[str]) -> dict[str, str]:
-        """Those names that the engine has, with the key of a stand-in, or `real`."""
+    def _inspect_tags(self, tags: Iterable[str]) -> dict[str, str]:
+        """Map each tag that the engine has to its substitute key, or to `real`."""
         argv = [*self._docker, "image", "inspect", *tags]
-        # Its status tells only whether all are there; what is there gets printed all the same.
+        # The exit status is non-zero if any tag is missing, but the others are still printed.
         found = json.loads(subprocess.run(argv, capture_output=True, timeout=60, check=False).stdout or "[]")
         labels = {tag: image["Config"].get("Labels") or {} for image in found for tag in image["RepoTags"]}
         return {tag: label.get("iarnet.stand-in.key", "real") for tag, label in labels.items()}
 
-    def _pulled(self, tag: str, timeout: float) -> bool:
+    def _try_pull(self, tag: str, timeout: float) -> bool:
         watch = Stopwatch()
         try:
             subprocess.run([*self._docker, "pull", tag], capture_output=True, timeout=timeout, check=True)
         except subprocess.SubprocessError:
             return False
-        say(f"pulled  {tag} ({watch})")
+        print_progress(f"pulled  {tag} ({watch})")
         return True
 
 
 @functools.cache
-def _key(image: Image) -> str:
-    digest = hashlib.sha256(f"{SUITE} {image.material()[0]}".encode())
-    for file in sorted((FOLDER / image.folder).iterdir()):
+def _input_hash(image: Image) -> str:
+    digest = hashlib.sha256(f"{SUITE} {image.context_files()[0]}".encode())
+    for file in sorted((IMAGES_DIRECTORY / image.folder).iterdir()):
         digest.update(file.name.encode() + file.read_bytes())
     if image.base:
-        digest.update(_key(next(base for base in (*IMAGES, *TOOLCHAINS) if base.folder == image.base)).encode())
+        digest.update(
+            _input_hash(next(base for base in (*IMAGES, *TOOLCHAINS) if base.folder == image.base)).encode()
+        )
     return digest.hexdigest()[:16]
 
 
 def _write_context(image: Image, target: IO[bytes]) -> None:
-    # Docker does not recognise an archive whose first header is an extended (PAX) one.
+    # Docker does not recognize an archive whose first header is an extended (PAX) one.
     with tarfile.open(fileobj=target, mode="w", format=tarfile.GNU_FORMAT) as context:
-        context.add(FOLDER / image.folder, ".")
-        for source, place in image.material()[1]:
+        context.add(IMAGES_DIRECTORY / image.folder, ".")
+        for source, destination in image.context_files()[1]:
             if isinstance(source, Path):
-                context.add(source, place)
+                context.add(source, destination)
             else:
-                entry = tarfile.TarInfo(place)
+                entry = tarfile.TarInfo(destination)
                 entry.size = len(source.encode())
                 context.addfile(entry, io.BytesIO(source.encode()))

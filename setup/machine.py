@@ -1,7 +1,6 @@
-"""Make this machine able to run containers and tests: `machine.py engine-up | engine-down | images | all | host |
-pebble | temporal`; `--all` and `--toolchains` bring more images.
+"""Prepare this machine to run containers and tests.
 
-Uses what is there first, adds only what is missing, and may be run again at any time.
+Every command uses what is already installed, adds only what is missing and can be repeated.
 """
 
 import argparse
@@ -11,7 +10,7 @@ import engine
 import go_programs
 import images
 import packages
-from paths import exclusively, say
+from paths import exclusive_lock, print_progress
 
 
 def main() -> None:
@@ -19,40 +18,43 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     commands = parser.add_subparsers(dest="command", required=True)
     commands.add_parser("engine-up", help="use or start a Docker engine")
-    commands.add_parser("engine-down", help="end the engine that engine-up started")
+    commands.add_parser("engine-down", help="stop the engine that engine-up started")
     commands.add_parser("host", help="print the engine's DOCKER_HOST value")
-    for name in go_programs.NAMES:
+    for name in go_programs.PROGRAMS:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
     for name in ("images", "all"):
         command = commands.add_parser(name, help="engine and base images")
-        command.add_argument("--all", action="store_true", help="also the images and programs that only tests need")
+        command.add_argument("--tests", action="store_true", help="also the programs that `make test` needs")
+        command.add_argument("--all", action="store_true", help="also everything that `make test-all` needs")
         command.add_argument("--toolchains", action="store_true", help="also base images of more languages")
     arguments = parser.parse_args()
     if arguments.command == "host":
         print(_running_host())
         return
-    if arguments.command in go_programs.NAMES:
-        print(go_programs.provide(arguments.command) or sys.exit("there is no go on this machine; Go 1.26 builds it"))
+    if arguments.command in go_programs.PROGRAMS:
+        print(
+            go_programs.ensure_programs(arguments.command) or sys.exit("Go is not installed; the build needs Go 1.26")
+        )
         return
-    with exclusively("machine"):
+    with exclusive_lock("machine"):
         if arguments.command == "engine-down":
-            engine.engine_down()
+            engine.stop_engine()
             return
-        host = engine.engine_up()
-        say(f"engine  {host}")
+        host = engine.start_engine()
+        print_progress(f"engine  {host}")
         if arguments.command == "engine-up":
             return
-        if arguments.all:
-            packages.require(packages.FOR_TESTS, packages.HIDDEN)
-            for name in go_programs.NAMES:
-                go_programs.provide(name)
-        images.provide(host, every=arguments.all, toolchains=arguments.toolchains)
+        if arguments.tests or arguments.all:
+            packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
+            for name in go_programs.PROGRAMS if arguments.all else ["pebble"]:
+                go_programs.ensure_programs(name)
+        images.ensure_images(host, every=arguments.all, toolchains=arguments.toolchains)
 
 
 def _running_host() -> str:
     if host := engine.find_host():
         return host
-    sys.exit("no Docker engine answers; `make machine` starts one")
+    sys.exit("no Docker engine responds; `make machine` starts one")
 
 
 if __name__ == "__main__":

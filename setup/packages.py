@@ -1,28 +1,28 @@
-"""System programs: what is missing comes from apt where that is possible, and is named where it isn't."""
+"""Install missing system programs with apt, or tell the user what to install."""
 
 import os
 import shutil
 from collections.abc import Mapping
 
-from paths import Stopwatch, run_logged, say
+from paths import Stopwatch, print_progress, run_logged
 
-# Another apt may be at work; it is waited for, not fought.
+# Wait for the lock if another apt is running.
 APT = ("apt-get", "-o", "DPkg::Lock::Timeout=300", "-o", "Acquire::Retries=3")
 APT_ENV = {"DEBIAN_FRONTEND": "noninteractive"}
 APT_SECONDS = 900
 
 
 FOR_TESTS = {"ip": "iproute2", "sshd": "openssh-server", "initdb": "postgresql-15"}
-# Where Debian keeps programs that it does not put on the path.
-HIDDEN = "/usr/sbin:/usr/lib/postgresql/15/bin"
+# Debian installs these programs outside PATH.
+EXTRA_PATH = "/usr/sbin:/usr/lib/postgresql/15/bin"
 
 
-def require(packages: Mapping[str, str], hidden: str = "") -> None:
-    """Make programs available, each from its Debian package, or exit and say exactly what to install.
+def require_programs(packages: Mapping[str, str], extra_path: str = "") -> None:
+    """Make programs available from their Debian packages, or exit and name the packages to install.
 
-    `hidden`: further folders to look in, as in PATH.
+    `extra_path` lists further directories to search, in the format of PATH.
     """
-    path = f"{os.environ.get('PATH', os.defpath)}:{hidden}"
+    path = f"{os.environ.get('PATH', os.defpath)}:{extra_path}"
     missing = [program for program in packages if not shutil.which(program, path=path)]
     if not missing:
         return
@@ -34,4 +34,4 @@ def require(packages: Mapping[str, str], hidden: str = "") -> None:
     run_logged("apt", [*APT, "update"], timeout=APT_SECONDS, env=APT_ENV)
     install = [*APT, "install", "--yes", "--no-install-recommends", *names]
     run_logged("apt", install, timeout=APT_SECONDS, env=APT_ENV)
-    say(f"apt     {' '.join(names)} ({watch})")
+    print_progress(f"apt     {' '.join(names)} ({watch})")

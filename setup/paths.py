@@ -1,4 +1,4 @@
-"""Where the setup keeps things, and how it runs programs: everything cached lies outside the repository."""
+"""Cache paths and command execution for the setup scripts. Everything cached is outside the repository."""
 
 import fcntl
 import hashlib
@@ -11,12 +11,12 @@ from pathlib import Path
 from typing import IO
 
 TAIL_LINES = 30
-TRIES = 3
+ATTEMPTS = 3
 PAUSE_SECONDS = 3
 
 
 def cache_directory() -> Path:
-    """`IARNET_CACHE`, else `iarnet` in the user's cache directory; created when missing."""
+    """Return `IARNET_CACHE`, or `iarnet` in the user's cache directory, and create it if necessary."""
     if chosen := os.environ.get("IARNET_CACHE"):
         path = Path(chosen)
     else:
@@ -26,22 +26,22 @@ def cache_directory() -> Path:
 
 
 def runtime_directory() -> Path:
-    """Sockets and pid files that belong to one cache.
+    """Return the directory for this cache's sockets and pid files.
 
-    Not inside of it: a Unix socket's path may have 107 bytes, and here the boot removes what no longer is true.
+    It is under `/run`, because a Unix socket path is limited to 107 bytes and a reboot clears stale files there.
     """
     return Path("/run") / f"iarnet-{hashlib.sha256(os.fsencode(cache_directory())).hexdigest()[:8]}"
 
 
 def log_path(name: str) -> Path:
-    """Where the whole output of one part goes."""
+    """Return the log file of a setup step."""
     logs = cache_directory() / "logs"
     logs.mkdir(exist_ok=True)
     return logs / f"{name}.log"
 
 
-def say(line: str) -> None:
-    """One progress line on stdout, at once."""
+def print_progress(line: str) -> None:
+    """Print a progress line and flush it."""
     print(line, flush=True)
 
 
@@ -53,20 +53,19 @@ def run_logged(
     env: Mapping[str, str] | None = None,
     stdin: IO[bytes] | None = None,
 ) -> None:
-    """Run `argv` with its output in `logs/NAME.log` of the cache; exit with the end of it when it fails for good.
+    """Run `argv` with its output in the cache's `logs/NAME.log`, and exit with the log tail if it keeps failing.
 
-    Nearly all that a set-up runs fetches something: a name that is not found once, or an answer that breaks off, must
-    not cost the whole of it.
+    Nearly every step downloads something, so a failure is retried `ATTEMPTS` times.
     """
     log = log_path(name)
-    for attempt in range(1, TRIES + 1):
+    for attempt in range(1, ATTEMPTS + 1):
         with log.open("ab") as output:
             start = output.tell()
             output.write(f"\n$ {' '.join(argv)}\n".encode())
             output.flush()
             if stdin:
                 stdin.seek(0)
-            done = subprocess.run(
+            result = subprocess.run(
                 argv,
                 stdin=stdin or subprocess.DEVNULL,
                 stdout=output,
@@ -75,25 +74,25 @@ def run_logged(
                 env={**os.environ, **(env or {})},
                 check=False,
             )
-        if not done.returncode:
+        if not result.returncode:
             return
-        if attempt < TRIES:
-            say(f"again   {name}: `{argv[0]}` ended with {done.returncode}")
+        if attempt < ATTEMPTS:
+            print_progress(f"retry   {name}: `{argv[0]}` exited with status {result.returncode}")
             time.sleep(PAUSE_SECONDS)
     tail = "\n".join(log.read_bytes()[start:].decode(errors="replace").splitlines()[-TAIL_LINES:])
-    raise SystemExit(f"{tail}\n{name}: `{argv[0]}` ended with {done.returncode}; the whole log is {log}")
+    raise SystemExit(f"{tail}\n{name}: `{argv[0]}` exited with status {result.returncode}; see {log}")
 
 
 @contextmanager
-def exclusively(name: str) -> Iterator[None]:
-    """Wait until no other process of this user's runs the same; a killed one's lock goes with it."""
+def exclusive_lock(name: str) -> Iterator[None]:
+    """Hold a named lock against other setup processes. The lock is released if the process is killed."""
     with (cache_directory() / f"{name}.lock").open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         yield
 
 
 class Stopwatch:
-    """Seconds since it was made, for progress lines."""
+    """Elapsed time, formatted for progress lines."""
 
     def __init__(self) -> None:
         self._start = time.monotonic()

@@ -1,4 +1,4 @@
-"""`verify.py check | test [pytest arguments]`: every linter, or all of it; exits non-zero when anything failed."""
+"""Run the linters or a test tier: `verify.py check | quick | test | test-all [pytest arguments]`."""
 
 import os
 import subprocess
@@ -7,59 +7,57 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from paths import Stopwatch, cache_directory, say
+from paths import Stopwatch, cache_directory, print_progress
 
 ROOT = Path(__file__).resolve().parent.parent
 PROGRAMS = ROOT / ".venv" / "bin"
 MACHINE = (sys.executable, str(ROOT / "setup" / "machine.py"))
 CHECKS = (
-    # The longest first. What it has found is kept outside of the repository: a new clone of it is checked as quickly.
+    # Slowest first. The mypy cache is outside the repository, so a fresh clone benefits from it.
     ("mypy", "--strict", f"--cache-dir={cache_directory() / 'mypy'}"),
     ("ruff", "check"),
     ("ruff", "format", "--check"),
     ("lint-imports", "--no-logo"),
     ("deptry", "--no-ansi", "."),
 )
+MACHINE_OPTIONS = {"test": ["--tests"], "test-all": ["--all"]}
 
 
 def main() -> int:
+    """Run the command and return a non-zero status if any step failed."""
     command, arguments = sys.argv[1], sys.argv[2:]
     if command == "check":
-        return bool(check())
-    # The images take longest on a fresh machine: they start first, and what needs no engine runs meanwhile.
-    with subprocess.Popen([*MACHINE, "all", "--all"]) as machine:
-        prepare = subprocess.run([sys.executable, ROOT / "setup" / "virtualenv.py"], check=False)
-        if prepare.returncode:
-            machine.wait()
-            return prepare.returncode
-        failed = check()
-        if machine.wait() and not _accept_bare_machine():
-            failed.append("machine")
-    status = _test(arguments)
+        return bool(run_checks())
+    # Images take longest on a fresh machine, so they build while the steps that need no engine run.
+    options = MACHINE_OPTIONS.get(command)
+    machine = subprocess.Popen([*MACHINE, "all", *options]) if options else None
+    venv = subprocess.run([sys.executable, ROOT / "setup" / "virtualenv.py"], check=False)
+    failed = [] if venv.returncode else run_checks()
+    if machine and machine.wait() and not _allow_missing_engine():
+        failed.append("machine")
+    status = venv.returncode or _run_tests(command, arguments)
     if failed:
-        say(f"failed before the tests: {', '.join(failed)}")
+        print_progress(f"failed before the tests: {', '.join(failed)}")
     return status or bool(failed)
 
 
-def check() -> list[str]:
-    """Run all linters, two at a time, show what the failing ones said, and return their names."""
+def run_checks() -> list[str]:
+    """Run all linters, two at a time, print the output of those that fail and return their names."""
     watch = Stopwatch()
     with ThreadPoolExecutor(2) as pool:
-        results = list(pool.map(_run_check, CHECKS))
-    failed = [" ".join(argv) for argv, done in zip(CHECKS, results, strict=True) if done.returncode]
-    for argv, done in zip(CHECKS, results, strict=True):
-        if done.returncode:
-            say(f"--- {' '.join(argv)}\n{done.stdout.rstrip()}")
-    say(f"check   {len(CHECKS) - len(failed)} of {len(CHECKS)} passed ({watch})")
-    return failed
+        results = dict(zip(CHECKS, pool.map(_run_check, CHECKS), strict=True))
+    failed = {" ".join(argv): result.stdout for argv, result in results.items() if result.returncode}
+    for name, output in failed.items():
+        print_progress(f"--- {name}\n{output.rstrip()}")
+    print_progress(f"check   {len(CHECKS) - len(failed)} of {len(CHECKS)} passed ({watch})")
+    return list(failed)
 
 
 def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
-    environment = {**os.environ, "NO_COLOR": "1"}
     return subprocess.run(
         [PROGRAMS / argv[0], *argv[1:]],
         cwd=ROOT,
-        env=environment,
+        env={**os.environ, "NO_COLOR": "1"},
         text=True,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -67,23 +65,24 @@ def _run_check(argv: Sequence[str]) -> subprocess.CompletedProcess[str]:
     )
 
 
-def _accept_bare_machine() -> bool:
-    """A developer without Docker runs the other tests; a CI machine must have everything."""
-    say("machine no Docker engine: the tests that need one are skipped")
+def _allow_missing_engine() -> bool:
+    """Let a developer without Docker run the other tests. In CI a missing prerequisite is a failure."""
+    print_progress("machine setup failed: tests with missing prerequisites are skipped")
     return os.environ.get("CI") != "true"
 
 
-def _test(arguments: Sequence[str]) -> int:
-    # Bytecode is kept: without it, each node that a test starts compiles every module again.
+def _run_tests(tier: str, arguments: Sequence[str]) -> int:
+    # Without bytecode, every node that a test starts would compile all modules again.
     environment = {k: v for k, v in os.environ.items() if k != "PYTHONDONTWRITEBYTECODE"}
     host = subprocess.run([*MACHINE, "host"], capture_output=True, text=True, check=False)
     if host.returncode == 0:
         environment["DOCKER_HOST"] = host.stdout.strip()
-    plain = ["--color=no"] if os.environ.get("CI") == "true" else []
-    # A file's tests share a node, so a file stays together; the longest come first, which is in the order of their
-    # folders. On two cores a fourth process saves no time, and makes late what has a deadline.
-    spread = [] if arguments else ["-n", "3", "--dist", "loadfile", "--no-loadscope-reorder"]
-    argv = [str(PROGRAMS / "python"), "-m", "pytest", "-q", "-ra", "--durations=15", *spread, *plain, *arguments]
+    color = ["--color=no"] if os.environ.get("CI") == "true" else []
+    # The tests of a file share a node, so a file stays on one process. Unit tests are CPU-bound; the others wait a
+    # lot, so a third process helps on two cores. A fourth causes timeouts. `ARGS="-n 0"` overrides this.
+    parallel = ["-n", "2" if tier == "quick" else "3", "--dist", "loadfile", "--no-loadscope-reorder"]
+    options = ["-q", "-ra", "--durations=10", f"--tier={tier}", *parallel, *color]
+    argv = [str(PROGRAMS / "python"), "-m", "pytest", *options, *arguments]
     return subprocess.run(argv, cwd=ROOT, env=environment, check=False).returncode
 
 

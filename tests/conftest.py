@@ -1,35 +1,54 @@
-"""What all tests share: where Docker is, and what to do when something is missing."""
+"""Test tiers, and the handling of missing prerequisites."""
 
 import gc
 import os
+from pathlib import Path
 
 import pytest
 from hypothesis import settings
 
 from iarnet.runtime import gc_tuning
 
-# How long an example takes is said by the machine, not by the code.
-settings.register_profile("untimed", deadline=None)
+# No deadline, because it would measure the machine. Fixed examples, so that every run tests the same.
+settings.register_profile("untimed", deadline=None, derandomize=os.environ.get("HYPOTHESIS_PROFILE") != "deep")
 settings.load_profile("untimed")
 
 
+UNIT_TESTS = Path(__file__).parent / "unit"
+EXCLUDED_MARKERS = {"quick": {"slow", "docker"}, "test": {"slow"}, "test-all": set()}
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=list(EXCLUDED_MARKERS), default="test-all", help="the Make target's selection")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Collect only the unit tests in the quick tier."""
+    is_other_suite = collection_path.parent == UNIT_TESTS.parent and collection_path != UNIT_TESTS
+    return True if config.getoption("tier") == "quick" and is_other_suite else None
+
+
 def pytest_configure() -> None:
-    """Collecting makes a million objects that all stay: looking for garbage among them takes a third of its time."""
+    """Pause garbage collection: test collection creates a million long-lived objects."""
     gc.disable()
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Unit tests last: they are short and never wait, so that all processes have work until the end."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Select the tier, and run unit tests last so that all processes stay busy until the end."""
+    markers = EXCLUDED_MARKERS[config.getoption("tier")]
+    excluded = {item for item in items if markers & {mark.name for mark in item.iter_markers()}}
+    config.hook.pytest_deselected(items=list(excluded))
+    items[:] = [item for item in items if item not in excluded]
     items.sort(key=lambda item: item.nodeid.startswith("tests/unit/"))
 
 
 def pytest_collection_finish() -> None:
-    """Leave what is there out of every later look."""
-    gc_tuning.settle()
+    """Exclude the collected objects from later garbage collections."""
+    gc_tuning.freeze_and_enable_gc()
 
 
-def missing(what: str) -> None:
-    """Skip on a developer's machine; on CI everything has to be there."""
+def skip_missing(what: str) -> None:
+    """Skip the test on a developer's machine, but fail it in CI, which must have every prerequisite."""
     if os.environ.get("CI") == "true":
         pytest.fail(f"{what} is missing, and CI must have it")
     pytest.skip(f"{what} is missing on this machine")

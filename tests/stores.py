@@ -1,4 +1,4 @@
-"""New stores without the migrations that make one: they would be a third of what a small test takes."""
+"""Create stores from a pre-migrated file; running the migrations would be a third of a small test's time."""
 
 import tempfile
 from functools import cache
@@ -6,25 +6,25 @@ from pathlib import Path
 
 from sqlalchemy import create_engine
 
-from iarnet.store.alembic_runner import migrate
+from iarnet.store.alembic_runner import run_migrations
 from iarnet.store.base import Clock
-from iarnet.store.open import open_store
+from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 
 
 async def new_store(file: Path, clock: Clock) -> SqlStore:
-    """On SQLite, in this file."""
+    """Open a new SQLite store in `file`."""
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_bytes(_migrated())
+    file.write_bytes(_migrated_database())
     return await open_store(f"sqlite:///{file}", clock)
 
 
 @cache
-def _migrated() -> bytes:
+def _migrated_database() -> bytes:
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "iarnet.db"
         engine = create_engine(f"sqlite:///{file}")
         with engine.begin() as connection:
-            migrate(connection)
+            run_migrations(connection)
         engine.dispose()
         return file.read_bytes()

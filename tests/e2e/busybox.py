@@ -1,4 +1,4 @@
-"""The smallest applications there are: one shell, one image that every engine of the tests has."""
+"""Minimal BusyBox applications for end-to-end tests."""
 
 from pathlib import Path
 
@@ -12,26 +12,26 @@ SERVE = "sh -c 'mkdir -p /tmp/pages && echo ok > /tmp/pages/index.html && exec h
 def component(
     name: str, command: str, *, health: str = "{type: tcp, interval: 1s, retries: 2}", **more: str
 ) -> tuple[str, str]:
-    """One entry of an `iarnet.yaml`; `more` are further keys, as YAML."""
+    """Return one `iarnet.yaml` entry; `more` holds further keys as YAML text."""
     keys = {"image": IMAGE, "command": command, "health": health, "resources": "{memory: 16Mi}", **more}
     return name, f"  {name}:\n" + "".join(f"    {key}: {value}\n" for key, value in keys.items())
 
 
 def server(name: str = "web", command: str = SERVE, **more: str) -> tuple[str, str]:
-    # It is a process for each request, and on a busy machine hundreds of them wait.
+    # httpd forks per request, and hundreds of them can pile up on a busy machine.
     keys = {"kind": "web", "ports": "[8080]", "publish": "true", "resources": "{memory: 128Mi}", **more}
     return component(name, command, **keys)
 
 
 def worker(name: str, command: str = "sleep 1000000", **more: str) -> tuple[str, str]:
-    """It serves nothing, and is well as long as it runs."""
+    """Return a component without ports that is healthy while it runs."""
     return component(name, command, **{"kind": "worker", "health": "none", **more})
 
 
 def application(directory: Path, *components: tuple[str, str], **files: str) -> Repository:
-    """A repository of these components; `files` as in `repository`."""
-    return repository(directory, **{"iarnet.yaml": described(*components), **files})
+    """Create a repository with these components and further `files`."""
+    return repository(directory, **{"iarnet.yaml": render_manifest(*components), **files})
 
 
-def described(*components: tuple[str, str]) -> str:
+def render_manifest(*components: tuple[str, str]) -> str:
     return "components:\n" + "".join(text for _, text in components)

@@ -1,7 +1,7 @@
-"""The program `iarnet`, each time in a process of its own.
+"""Run the `run_cli` CLI in its own process.
 
-Until it is imported it costs half a second of a core, and the tests call it hundreds of times: so each process is
-forked from one that has imported it and nothing else. What it takes from its environment it reads when it is called.
+Importing it costs half a second and the tests call it hundreds of times, so each call is forked from a process that
+has already imported it.
 """
 
 import json
@@ -19,8 +19,8 @@ import psutil
 
 
 @dataclass(frozen=True)
-class Done:
-    """What a command line did."""
+class CommandResult:
+    """The exit code and output of a command."""
 
     code: int
     out: str
@@ -35,24 +35,24 @@ class Done:
         return [json.loads(line) for line in self.out.splitlines() if line.startswith("{")]
 
 
-def iarnet(words: Sequence[str], environment: dict[str, str], directory: Path, timeout_s: float) -> Done:
-    """One call at a time, whose questions nobody answers. It is killed when it takes longer than `timeout_s`."""
-    forking = _forking()
-    assert forking.stdin
-    assert forking.stdout
-    with TemporaryDirectory(prefix="iarnet-said-") as folder:
-        said = {stream: f"{folder}/{stream}" for stream in ("out", "err")}
-        asked = {"words": words, "environment": environment, "directory": str(directory), **said}
-        print(json.dumps(asked), file=forking.stdin, flush=True)
-        if not select([forking.stdout], [], [], timeout_s)[0]:
-            for call in psutil.Process(forking.pid).children():
+def run_cli(words: Sequence[str], environment: dict[str, str], directory: Path, timeout_s: float) -> CommandResult:
+    """Run one command without standard input, and kill it after `timeout_s`."""
+    server = _start_fork_server()
+    assert server.stdin
+    assert server.stdout
+    with TemporaryDirectory(prefix="iarnet-output-") as folder:
+        outputs = {stream: f"{folder}/{stream}" for stream in ("out", "err")}
+        request = {"words": words, "environment": environment, "directory": str(directory), **outputs}
+        print(json.dumps(request), file=server.stdin, flush=True)
+        if not select([server.stdout], [], [], timeout_s)[0]:
+            for call in psutil.Process(server.pid).children():
                 call.kill()
-        code = int(forking.stdout.readline())
-        return Done(code, *(Path(file).read_text() for file in said.values()))
+        code = int(server.stdout.readline())
+        return CommandResult(code, *(Path(file).read_text() for file in outputs.values()))
 
 
 @cache
-def _forking() -> "subprocess.Popen[str]":
-    """It ends with its stdin, which is to say with us."""
-    program = Path(__file__).with_name("forking.py")
+def _start_fork_server() -> "subprocess.Popen[str]":
+    """Start the fork server. It exits when our end of its standard input closes."""
+    program = Path(__file__).with_name("cli_fork_server.py")
     return subprocess.Popen([sys.executable, "-P", program], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.contract.docker_engine import engine_url
-from tests.e2e.harness import NodeProcess, node
-from tests.e2e.topology import Topology, topology
+from tests.e2e.harness import NodeProcess, run_node
+from tests.e2e.topology import Topology, run_topology
 
 
 @pytest.fixture(scope="session")
@@ -17,11 +17,11 @@ def docker_url() -> str:
 
 @pytest.fixture(scope="session")
 def servers(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Topology | None]:
-    """With IARNET_TEST_SERVERS=postgresql the tests run on Temporal and a store on PostgreSQL."""
+    """Start Temporal and the store on PostgreSQL if IARNET_TEST_SERVERS=postgresql."""
     if os.environ.get("IARNET_TEST_SERVERS") != "postgresql":
         yield None
         return
-    with topology(tmp_path_factory.mktemp("servers"), docker_url) as made:
+    with run_topology(tmp_path_factory.mktemp("servers"), docker_url) as made:
         yield made
 
 
@@ -29,9 +29,9 @@ def servers(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
 def running(
     tmp_path_factory: pytest.TempPathFactory, docker_url: str, servers: Topology | None
 ) -> Iterator[NodeProcess]:
-    """One node for all tests of a file: each test uses apps of its own."""
-    settings = servers.of_one(f"t{secrets.token_hex(4)}") if servers else {}
-    with node(tmp_path_factory.mktemp("node"), docker_url, **settings) as made:
+    """Start one node for all tests of a file. Each test uses its own applications."""
+    settings = servers.isolated_settings(f"t{secrets.token_hex(4)}") if servers else {}
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as made:
         yield made
 
 

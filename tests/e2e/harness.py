@@ -1,4 +1,4 @@
-"""A whole node as a process of its own, and what a person does with it."""
+"""A node in its own process, with helpers for its CLI, API and Temporal server."""
 
 import json
 import os
@@ -17,37 +17,36 @@ from typing import Any, ClassVar, Protocol, TypeVar
 import httpx
 import psutil
 
-from tests.contract.docker_engine import swept
-from tests.e2e import forked
-from tests.e2e.command_line import Done, iarnet
-from tests.e2e.forked import end_with_the_parent
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e import node_fork
+from tests.e2e.command_line import CommandResult, run_cli
+from tests.e2e.node_fork import exit_with_parent
 
 PROGRAMS = Path(sys.executable).parent
-# A connection each, as a person's requests are. The trusted authorities, which only matter with TLS, would be read
-# for each anew: 25 ms of a core, 20 times a second where a test waits.
+# One connection per request. `verify=False` avoids loading the CA bundle, which takes 25 ms; no test here uses TLS.
 HTTP = httpx.Client(verify=False, timeout=60, limits=httpx.Limits(max_keepalive_connections=0))
 T = TypeVar("T")
 
 
-def until(look: Callable[[], T], what: str, within_s: float = 60.0) -> T:
-    """The first true answer; fails with the last one when there is none in time.
+def until(condition: Callable[[], T], description: str, within_s: float = 60.0) -> T:
+    """Poll until `condition` returns a true value and return it; fail with the last value at the deadline.
 
-    It looks ever less often: to ask a node twenty times a second takes a quarter of a core from what is waited for.
+    The interval grows, because fast polling takes CPU time from the node.
     """
     deadline = time.monotonic() + within_s
     pause = 0.03
-    answer = look()
-    while not answer:
+    result = condition()
+    while not result:
         if time.monotonic() > deadline:
-            raise AssertionError(f"not within {within_s:g} s: {what}; last: {answer!r}")
+            raise AssertionError(f"not within {within_s:g} s: {description}; last: {result!r}")
         time.sleep(pause)
         pause = min(0.3, pause * 1.2)
-        answer = look()
-    return answer
+        result = condition()
+    return result
 
 
 class Process(Protocol):
-    """As much of `subprocess.Popen` as is needed of a node."""
+    """The part of `subprocess.Popen` that a node needs."""
 
     @property
     def pid(self) -> int: ...
@@ -61,8 +60,7 @@ class Process(Protocol):
 
 @dataclass
 class NodeProcess:
-    """`iarnet up` on free ports with a data directory, a node name, ports and networks of its own. `run`: what its
-    process does instead."""
+    """`iarnet up` with its own data directory, name, ports and networks. `run` replaces the command."""
 
     directory: Path
     docker_url: str
@@ -82,10 +80,10 @@ class NodeProcess:
 
     @property
     def environment(self) -> dict[str, str]:
-        # With bytecode kept, as on a person's machine: without, each start compiles every module again, for seconds.
+        # Keep bytecode; otherwise every start compiles all modules again.
         ours = ("IARNET_", "PYTHONDONTWRITEBYTECODE")
         clean = {k: v for k, v in os.environ.items() if not k.startswith(ours)}
-        # Below those that the kernel hands out to whoever connects to something.
+        # Below the kernel's ephemeral port range.
         first = 10_000 + int(self.name[1:4], 16) * 5
         return clean | {
             "IARNET_DATA_DIR": str(self.data),
@@ -102,22 +100,22 @@ class NodeProcess:
         }
 
     def up(self, within_s: float = 60.0) -> float:
-        """Start it; seconds until its API answers."""
+        """Start the node and return the seconds until its API responds."""
         began = time.monotonic()
         self.start()
         until(self._is_up, f"{self.name} is up: {self.tail()}", within_s)
         return time.monotonic() - began
 
     def start(self) -> None:
-        """Begin to; it may not get far."""
+        """Start the node without waiting for it."""
         self.directory.mkdir(parents=True, exist_ok=True)
         (self.data / "address").unlink(missing_ok=True)
-        self.process = self.launched()
+        self.process = self.launch()
 
-    def launched(self) -> Process:
-        run = self.run or partial(forked.iarnet, self.command)
-        # Whoever kills it here looks first at what it has left.
-        return forked.fork(run, {"IARNET_RESPAWN": "false"} | self.environment, self.directory, self.log)
+    def launch(self) -> Process:
+        run = self.run or partial(node_fork.run_command, self.command)
+        # No respawn, so that a test can inspect the state after a kill.
+        return node_fork.fork(run, {"IARNET_RESPAWN": "false"} | self.environment, self.directory, self.log)
 
     @property
     def is_dead(self) -> bool:
@@ -125,7 +123,7 @@ class NodeProcess:
         return self.process.poll() is not None
 
     @property
-    def answers(self) -> bool:
+    def is_responding(self) -> bool:
         try:
             return HTTP.get(f"{self.url}/api/health", timeout=2).status_code == 200
         except (httpx.HTTPError, FileNotFoundError, ValueError):
@@ -133,30 +131,30 @@ class NodeProcess:
 
     def _is_up(self) -> bool:
         assert not self.is_dead, f"the node ended:\n{self.tail()}"
-        return self.answers
+        return self.is_responding
 
     def tail(self, lines: int = 30) -> str:
         return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:]) if self.log.exists() else ""
 
     @property
     def pid(self) -> int:
-        """Of the node itself, which another process may have started."""
+        """The pid of the node itself, not of its supervisor."""
         return int((self.data / "node.lock").read_text())
 
     def kill(self) -> None:
-        """As a power cut would: no word to anybody. Its Temporal survives, being a process of its own."""
+        """Send SIGKILL. The embedded Temporal server survives."""
         assert self.process
         self.process.send_signal(signal.SIGKILL)
         self.process.wait(10)
 
     def down(self) -> int:
-        """SIGTERM; the exit status."""
+        """Send SIGTERM and return the exit status."""
         assert self.process
         self.process.send_signal(signal.SIGTERM)
         return self.process.wait(30)
 
-    def end(self) -> None:
-        """Whatever state a test has left it in."""
+    def cleanup(self) -> None:
+        """Stop the node and its servers, whatever state they are in."""
         if self.process and self.process.poll() is None:
             self.down()
         for record in (self.data / "temporal" / "temporal.json", self.data / "gateway" / "process.json"):
@@ -164,7 +162,7 @@ class NodeProcess:
                 server = json.loads(record.read_text())
                 with suppress(psutil.NoSuchProcess):
                     process = psutil.Process(server["pid"])
-                    if abs(process.create_time() - server["created"]) < 1:  # else the ID is another's by now
+                    if abs(process.create_time() - server["created"]) < 1:  # otherwise the pid has been reused
                         process.terminate()
 
     @property
@@ -176,25 +174,25 @@ class NodeProcess:
 
     @cached_property
     def owner(self) -> str:
-        """The mark of what it makes on an engine."""
+        """The owner label of this node's engine objects."""
         return str(self.api("GET", "/api/v1/node").json()["owner"])
 
     @property
     def token(self) -> str:
         return (self.data / "token").read_text().strip()
 
-    def cli(self, *words: str, timeout_s: float = 300.0) -> Done:
-        return iarnet(words, self.environment, self.directory, timeout_s)
+    def cli(self, *words: str, timeout_s: float = 300.0) -> CommandResult:
+        return run_cli(words, self.environment, self.directory, timeout_s)
 
-    def ok(self, *words: str, timeout_s: float = 300.0) -> Done:
+    def ok(self, *words: str, timeout_s: float = 300.0) -> CommandResult:
         done = self.cli(*words, timeout_s=timeout_s)
         assert done.code == 0, f"iarnet {' '.join(words)}: {done.code}\n{done.out}\n{done.err}\n{self.tail(10)}"
         return done
 
     @property
     def temporal_address(self) -> str:
-        if given := self.extra.get("IARNET_TEMPORAL__ADDRESS"):
-            return given
+        if address := self.extra.get("IARNET_TEMPORAL__ADDRESS"):
+            return address
         server = json.loads((self.data / "temporal" / "temporal.json").read_text())
         return f"127.0.0.1:{server['port']}"
 
@@ -202,8 +200,8 @@ class NodeProcess:
     def _namespace(self) -> str:
         return self.extra.get("IARNET_TEMPORAL__NAMESPACE", "iarnet")
 
-    def temporal(self, *words: str, timeout_s: float = 60.0) -> Done:
-        """Temporal's own command line against this node's server."""
+    def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
+        """Run the Temporal CLI against this node's server."""
         done = subprocess.run(
             [PROGRAMS / "temporal", *words, "--address", self.temporal_address, "--namespace", self._namespace],
             stdin=subprocess.DEVNULL,
@@ -212,7 +210,7 @@ class NodeProcess:
             timeout=timeout_s,
             check=False,
         )
-        return Done(done.returncode, done.stdout, done.stderr)
+        return CommandResult(done.returncode, done.stdout, done.stderr)
 
     def api(self, method: str, path: str, body: Any = None) -> httpx.Response:
         return HTTP.request(method, f"{self.url}{path}", json=body, headers=self._headers)
@@ -221,21 +219,21 @@ class NodeProcess:
     def _headers(self) -> dict[str, str]:
         return {"Authorization": f"Bearer {self.token}"}
 
-    def finished(self, answer: httpx.Response, within_s: float = 300.0) -> Any:
-        """The progress of a run that was accepted, once it has ended."""
+    def wait_for_run(self, answer: httpx.Response, within_s: float = 300.0) -> Any:
+        """Wait for an accepted run to end and return its final progress."""
         assert answer.status_code == 202, answer.text
         follow = answer.json()["follow"]
         deadline = time.monotonic() + within_s
-        with HTTP.stream("GET", f"{self.url}{follow}/events", headers=self._headers) as told:
-            assert told.status_code == 200, told.read()
+        with HTTP.stream("GET", f"{self.url}{follow}/events", headers=self._headers) as stream:
+            assert stream.status_code == 200, stream.read()
             event = ""
-            for line in told.iter_lines():  # a comment at least, every 15 s
+            for line in stream.iter_lines():  # a keep-alive comment arrives at least every 15 s
                 key, _, value = line.partition(": ")
                 if key == "data" and event == "done":
                     return json.loads(value)["progress"]
                 event = value if key == "event" else event
                 assert time.monotonic() < deadline, f"not within {within_s:g} s: {follow} ends"
-        raise AssertionError(f"{follow} was not told to its end: {event}")
+        raise AssertionError(f"the event stream of {follow} ended early: {event}")
 
     def instances(self, app: str) -> dict[str, str]:
         """Name of each instance -> the engine's ID of its container."""
@@ -248,16 +246,16 @@ class NodeProcess:
         return {i["component"]: {j["id"] for j in found if j["component"] == i["component"]} for i in found}
 
     def address(self, app: str, component: str = "") -> str:
-        """Where it is published; without `component`, of an app that publishes one thing."""
+        """Return a component's published URL; `component` is optional if there is only one."""
         found = self.api("GET", f"/api/v1/apps/{app}").json()["addresses"]
         assert component in found or len(found) == 1, found
         return str(found[component] if component else next(iter(found.values())))
 
 
 class InstalledNode(NodeProcess):
-    """Started as a person starts it, with all that it has to import first."""
+    """A node started from the installed `iarnet` program, without preloading."""
 
-    def launched(self) -> Process:
+    def launch(self) -> Process:
         with self.log.open("ab") as log:
             return subprocess.Popen(
                 [PROGRAMS / "iarnet", self.command],
@@ -267,20 +265,22 @@ class InstalledNode(NodeProcess):
                 stdout=log,
                 stderr=log,
                 start_new_session=True,
-                preexec_fn=end_with_the_parent,
+                preexec_fn=exit_with_parent,
             )
 
 
 @contextmanager
-def node(
+def run_node(
     directory: Path, docker_url: str, *, kind: type[NodeProcess] = NodeProcess, **extra: str
 ) -> Iterator[NodeProcess]:
-    """Up, and afterwards nothing of it is left: no process, no container, no network, no volume."""
-    made = kind(directory, docker_url, extra=extra)
-    with swept(docker_url, made.name):
+    """Run a node, and afterwards remove its processes, containers, networks and volumes."""
+    process = kind(directory, docker_url, extra=extra)
+    with sweeping_client(docker_url, process.name):
         try:
-            made.up()
-            yield made
-            assert "\x1b" not in made.log.read_text(errors="replace"), "a library writes past the log, in colours"
+            process.up()
+            yield process
+            assert "\x1b" not in process.log.read_text(errors="replace"), (
+                "a library bypassed the logger and wrote color codes"
+            )
         finally:
-            made.end()
+            process.cleanup()

@@ -1,4 +1,4 @@
-"""Users who never stop asking."""
+"""A constant HTTP load generator."""
 
 import asyncio
 import threading
@@ -7,15 +7,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 
-_PATIENCE_S = 40.0
-# Users of so many seconds wait at once, at most: one that is too slow for all of them would never catch up.
+_TIMEOUT_S = 40.0
+# Limit the backlog to this many seconds of requests, so that a slow server can catch up.
 _QUEUE_S = 10
 
 
 @dataclass
-class Load:
-    """What came back so far: `answers` counts bodies, `failures` says what went wrong instead, `failed` when each of
-    those was begun."""
+class LoadResult:
+    """Results so far: `answers` counts response bodies, `failures` lists errors and `failed` their start times."""
 
     answers: dict[str, int] = field(default_factory=dict)
     failures: list[str] = field(default_factory=list)
@@ -27,11 +26,11 @@ class Load:
 
 
 @contextmanager
-def load(port: int, *, per_s: int = 50, path: str = "/") -> Iterator[Load]:
-    """`per_s` requests a second to a port of this machine, each on a connection of its own, until the block ends."""
-    seen = Load()
+def generate_load(port: int, *, per_s: int = 50, path: str = "/") -> Iterator[LoadResult]:
+    """Send `per_s` requests a second to a local port, one connection each, until the block ends."""
+    seen = LoadResult()
     done = threading.Event()
-    thread = threading.Thread(target=lambda: asyncio.run(_ask(port, path, per_s, seen, done)))
+    thread = threading.Thread(target=lambda: asyncio.run(_generate(port, path, per_s, seen, done)))
     thread.start()
     try:
         yield seen
@@ -40,20 +39,20 @@ def load(port: int, *, per_s: int = 50, path: str = "/") -> Iterator[Load]:
         thread.join()
 
 
-async def _ask(port: int, path: str, per_s: int, seen: Load, done: threading.Event) -> None:
+async def _generate(port: int, path: str, per_s: int, seen: LoadResult, done: threading.Event) -> None:
     waiting: set[asyncio.Task[None]] = set()
     async with asyncio.TaskGroup() as group:
         while not done.is_set():
             if len(waiting) < _QUEUE_S * per_s:
-                waiting.add(one := group.create_task(_one(port, path, seen)))
+                waiting.add(one := group.create_task(_send_request(port, path, seen)))
                 one.add_done_callback(waiting.discard)
             await asyncio.sleep(1 / per_s)
 
 
-async def _one(port: int, path: str, seen: Load) -> None:
+async def _send_request(port: int, path: str, seen: LoadResult) -> None:
     begun = time.monotonic()
     try:
-        async with asyncio.timeout(_PATIENCE_S):
+        async with asyncio.timeout(_TIMEOUT_S):
             status, body = await get(port, path)
         problem = "" if status == 200 else f"{status} {body}"
     except (OSError, TimeoutError, ValueError) as error:
@@ -66,7 +65,7 @@ async def _one(port: int, path: str, seen: Load) -> None:
 
 
 async def get(port: int, path: str = "/") -> tuple[int, str]:
-    """Status and body. Raises `ValueError` for an answer that is cut off."""
+    """Return status and body. Raises `ValueError` for a truncated response."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     try:
         writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".encode())

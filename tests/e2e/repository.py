@@ -1,4 +1,4 @@
-"""Git repositories made on the spot."""
+"""Temporary Git repositories."""
 
 import shutil
 import subprocess
@@ -42,19 +42,19 @@ def example(name: str, directory: Path) -> Repository:
     """One of `examples/` as a repository with one commit."""
     path = directory / name
     shutil.copytree(EXAMPLES / name, path)
-    return _committed(path)
+    return _init_repository(path)
 
 
 def repository(directory: Path, **files: str) -> Repository:
-    """`files`: path -> text, with `__` for a slash and `_DOT_` for a dot, or use `write`."""
+    """Create a repository from `files` (path -> text, with `__` for a slash and `_DOT_` for a dot)."""
     directory.mkdir(parents=True)
     made = Repository(directory)
     for name, text in files.items():
         made.write(name.replace("__", "/").replace("_DOT_", "."), text)
-    return _committed(directory)
+    return _init_repository(directory)
 
 
-def _committed(path: Path) -> Repository:
+def _init_repository(path: Path) -> Repository:
     made = Repository(path)
     made._git("init", "-q", "-b", "main")
     made.commit("first")

@@ -1,4 +1,4 @@
-"""Who may speak to the node: nobody without its token, and nothing that runs in a container."""
+"""Access control: the API needs the token, and containers cannot reach the node."""
 
 import json
 from collections.abc import Iterator
@@ -10,17 +10,17 @@ import docker
 import psutil
 import pytest
 
-from tests.contract.docker_engine import said, swept
+from tests.contract.docker_engine import exec_output, sweeping_client
 from tests.e2e.busybox import application, server, worker
-from tests.e2e.engine import at
-from tests.e2e.harness import HTTP, NodeProcess, node
+from tests.e2e.engine import find_container
+from tests.e2e.harness import HTTP, NodeProcess, run_node
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
@@ -36,12 +36,14 @@ def engine(docker_url: str) -> Iterator[docker.APIClient]:
         ({"Authorization": "Bearer TOKEN", "Origin": "null"}, 403, "Forbidden", "Origin"),
     ],
 )
-def test_strangers_are_refused(
+def test_rejects_requests_without_token_or_from_foreign_origins(
     running: NodeProcess, headers: dict[str, str], status: int, code: str, where: str
 ) -> None:
-    given = {name: value.replace("TOKEN", running.token) for name, value in headers.items()}
+    arguments = {name: value.replace("TOKEN", running.token) for name, value in headers.items()}
     for method, path in (("GET", "/api/v1/apps"), ("POST", "/api/v1/apps"), ("GET", "/application/apps")):
-        answer = HTTP.request(method, f"{running.url}{path}", headers=given, json={} if method == "POST" else None)
+        answer = HTTP.request(
+            method, f"{running.url}{path}", headers=arguments, json={} if method == "POST" else None
+        )
         assert answer.status_code == status
         assert answer.headers["content-type"] == "application/problem+json"
         problem = answer.json()
@@ -50,20 +52,19 @@ def test_strangers_are_refused(
         assert running.token not in answer.text
 
 
-def test_the_command_line_says_what_is_wrong_with_its_token(running: NodeProcess) -> None:
+def test_cli_reports_invalid_token(running: NodeProcess) -> None:
     refused = running.cli("--json", "--token", "wrong", "apps", "ls")
     assert refused.code == 3
     assert json.loads(refused.err)["error"]["code"] == "Unauthorized"
 
 
-def test_a_deployed_container_reaches_nothing_of_the_node(
+def test_container_cannot_reach_node_ports(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """Over the gateway's address and every other address of the host: not one port of the API, Temporal and its UI.
-    Of Envoy, it reaches what is served, and Envoy listens to nothing else."""
+    """No host address exposes the API, Temporal or its UI to a container. Envoy exposes only served ports."""
     source = application(repositories / "within", server())
     running.ok("deploy", source.url, "--name", "within")
-    name = at(engine, "iarnet-within-web-r1-0")
+    name = find_container(engine, "iarnet-within-web-r1-0")
     published = urlsplit(running.address("within")).port
     assert process_ports(running.data / "gateway" / "process.json") == {8080, published}
     assert running.process
@@ -78,36 +79,37 @@ def test_a_deployed_container_reaches_nothing_of_the_node(
         return bool(engine.exec_inspect(made)["ExitCode"] == 0)
 
     hosts = addresses(engine, name)
-    assert all(answers(host, published) for host in hosts), "every way to the host is open: the check means something"
+    assert all(answers(host, published) for host in hosts), (
+        "the host is reachable at each address, so the next check is meaningful"
+    )
     assert [f"{host}:{port}" for host in hosts for port in ports if answers(host, port)] == []
 
 
-def test_a_container_needs_a_token_where_the_node_listens_for_it(
+def test_container_needs_token_when_node_listens_on_all_addresses(
     docker_url: str, tmp_path: Path, engine: docker.APIClient
 ) -> None:
     wide = {"IARNET_LISTEN_ADDR": ":0", "IARNET_INSECURE_LISTEN": "true", "IARNET_ALLOWED_HOSTS": '["node.example"]'}
-    with node(tmp_path / "wide", docker_url, **wide) as open_node:
+    with run_node(tmp_path / "wide", docker_url, **wide) as open_node:
         source = application(tmp_path / "outward", worker("asks"))
         open_node.ok("deploy", source.url, "--name", "outward")
-        name, port = at(engine, "iarnet-outward-asks-r1-0"), urlsplit(open_node.url).port
+        name, port = find_container(engine, "iarnet-outward-asks-r1-0"), urlsplit(open_node.url).port
 
         def told(host: str, path: str, **headers: str) -> str:
-            given = [word for key, value in headers.items() for word in ("--header", f"{key}: {value}")]
-            return said(engine, name, "wget", "-S", "-O", "-", *given, f"http://{host}:{port}{path}")
+            arguments = [word for key, value in headers.items() for word in ("--header", f"{key}: {value}")]
+            return exec_output(engine, name, "wget", "-S", "-O", "-", *arguments, f"http://{host}:{port}{path}")
 
         for host in addresses(engine, name):
             ours = {"Host": "node.example"}
-            assert " 200 OK" in told(host, "/api/health"), "the way is open"
+            assert " 200 OK" in told(host, "/api/health"), "the node is reachable"
             assert " 401 " in told(host, "/api/v1/apps", **ours)
             assert " 401 " in told(host, "/api/v1/apps", **ours, Authorization="Bearer wrong")
             right = {"Authorization": f"Bearer {open_node.token}"}
-            assert " 403 " in told(host, "/api/v1/apps", **right), "nor under any name"
+            assert " 403 " in told(host, "/api/v1/apps", **right), "the Host header is checked too"
             assert '"outward"' in told(host, "/api/v1/apps", **ours, **right)
 
 
 def addresses(engine: docker.APIClient, container: str) -> list[str]:
-    """All at which the container may look for this host, but for the networks of other applications, which come and
-    go with the tests that run meanwhile."""
+    """Return the host addresses that a container could try, except other applications' short-lived bridges."""
     network = next(iter(engine.inspect_container(container)["NetworkSettings"]["Networks"].values()))
     stay = {name: found for name, found in psutil.net_if_addrs().items() if not name.startswith("br-")}
     own = {a.address for found in stay.values() for a in found if a.family == AF_INET}

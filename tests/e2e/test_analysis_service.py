@@ -1,4 +1,4 @@
-"""One document everywhere: the command line, the API and gRPC say the same of a repository."""
+"""The CLI, the API and gRPC return the same analysis document."""
 
 import secrets
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from typing import Any
 import grpc
 import pytest
 
-from iarnet.analysis.document import document
+from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis_service import proto_mapping, response_parser
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, example
@@ -17,9 +17,9 @@ pytestmark = pytest.mark.e2e
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    """Its analyser is one that it reaches over gRPC: itself. What is analysed for it goes over the wire."""
+    """A node that uses its own gRPC service as its external analyzer."""
     folder = tmp_path_factory.mktemp("node")
-    address = f"127.0.0.1:{9100 + secrets.randbelow(800)}"  # below those that the kernel hands out
+    address = f"127.0.0.1:{9100 + secrets.randbelow(800)}"  # below the ephemeral port range
     extra = {
         "IARNET_PEER_LISTEN_ADDR": address,
         "IARNET_ANALYSIS__ADDRESS": address,
@@ -33,7 +33,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
         until((made.data / "grpc_address").exists, f"gRPC answers: {made.tail()}")
         yield made
     finally:
-        made.end()
+        made.cleanup()
 
 
 @pytest.fixture(scope="module")
@@ -42,8 +42,8 @@ def shop(tmp_path_factory: pytest.TempPathFactory) -> Repository:
 
 
 @pytest.fixture(scope="module")
-def here(node: NodeProcess, shop: Repository) -> dict[str, Any]:
-    """What this program says by itself, without any node."""
+def local_analysis(node: NodeProcess, shop: Repository) -> dict[str, Any]:
+    """The analysis that the CLI computes without a node."""
     found: dict[str, Any] = node.ok("analyze", str(shop.path), "--json").json
     assert len(found["components"]) > 3
     return found
@@ -52,35 +52,37 @@ def here(node: NodeProcess, shop: Repository) -> dict[str, Any]:
 def over_grpc(node: NodeProcess, path: str) -> dict[str, Any]:
     metadata = [("authorization", f"Bearer {node.token}")]
     with grpc.insecure_channel(node.environment["IARNET_PEER_LISTEN_ADDR"]) as channel:
-        call = channel.unary_unary(proto_mapping.METHOD)
-        answer = call(proto_mapping.request(path), metadata=metadata, timeout=60)
-    return document(response_parser.analysis(proto_mapping.answered(answer)))
+        call = channel.unary_unary(proto_mapping.ANALYZE_CODE_METHOD)
+        answer = call(proto_mapping.encode_analysis_request(path), metadata=metadata, timeout=60)
+    return analysis_to_json(response_parser.parse_analysis(proto_mapping.decode_analysis_response(answer)))
 
 
-def test_a_repository_that_is_not_imported(node: NodeProcess, shop: Repository, here: dict[str, Any]) -> None:
+def test_analyzes_repository_without_importing(
+    node: NodeProcess, shop: Repository, local_analysis: dict[str, Any]
+) -> None:
     answer = node.api("POST", "/api/v1/analyses", {"url": shop.url})
-    assert (answer.status_code, answer.json()) == (200, here)
-    assert node.ok("analyze", shop.url, "--json").json == here
+    assert (answer.status_code, answer.json()) == (200, local_analysis)
+    assert node.ok("analyze", shop.url, "--json").json == local_analysis
     assert node.api("GET", "/api/v1/apps").json()["apps"] == []
     assert list((node.data / "workspaces" / "analyses").iterdir()) == []
 
 
-def test_what_the_node_may_see(node: NodeProcess) -> None:
+def test_rejects_paths_outside_the_workspace(node: NodeProcess) -> None:
     for path in ("nothing.git", ".keys", "/etc"):
         with pytest.raises(grpc.RpcError):
             over_grpc(node, path)
 
 
-def test_an_application(node: NodeProcess, shop: Repository, here: dict[str, Any]) -> None:
+def test_analyzes_imported_application(node: NodeProcess, shop: Repository, local_analysis: dict[str, Any]) -> None:
     node.ok("import", shop.url, "--name", "said-alike")
-    assert over_grpc(node, "said-alike.git") == here
-    assert node.ok("analyze", "said-alike", "--json").json == here
+    assert over_grpc(node, "said-alike.git") == local_analysis
+    assert node.ok("analyze", "said-alike", "--json").json == local_analysis
     documented = node.api("POST", "/application/apps/said-alike/analyze").json()
     fields = ("id", "name", "type", "language", "framework")
     assert [{name: each[name] for name in fields} for each in documented["components"]] == [
-        {name: each[name] for name in fields} for each in here["components"]
+        {name: each[name] for name in fields} for each in local_analysis["components"]
     ]
-    edges = [{name: each[name] for name in ("from", "to", "type")} for each in here["dag"]["edges"]]
+    edges = [{name: each[name] for name in ("from", "to", "type")} for each in local_analysis["dag"]["edges"]]
     assert documented["dag"]["edges"] == edges
 
 
@@ -93,7 +95,7 @@ def test_an_application(node: NodeProcess, shop: Repository, here: dict[str, Any
         ({"url": "file:///no/such/repository"}, 404, "RepositoryNotFound"),
     ],
 )
-def test_what_can_t_be_analysed(node: NodeProcess, body: dict[str, str], status: int, code: str) -> None:
+def test_reports_invalid_sources(node: NodeProcess, body: dict[str, str], status: int, code: str) -> None:
     answer = node.api("POST", "/api/v1/analyses", body)
     assert (answer.status_code, answer.json()["code"]) == (status, code)
     assert answer.json()["hint"]

@@ -10,17 +10,17 @@ import httpx
 import pytest
 
 from tests.e2e.busybox import SERVE, application, component, server, worker
-from tests.e2e.engine import left
+from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import until
-from tests.e2e.test_crash import SLOW, containers, ended, runs, say_go
-from tests.e2e.topology import Api, Topology, Worker, topology, up
+from tests.e2e.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
+from tests.e2e.topology import Api, Topology, Worker, run_processes, run_topology
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 
 @dataclass(frozen=True)
-class World:
-    """`host` has the engine, which `one` can ask, too, until a test ends it for good."""
+class Cluster:
+    """`host` has the engine, which the API `one` can query too until a test kills it."""
 
     topology: Topology
     host: Worker
@@ -30,12 +30,12 @@ class World:
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[World]:
-    with topology(tmp_path_factory.mktemp("shared"), docker_url) as made:
+def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Cluster]:
+    with run_topology(tmp_path_factory.mktemp("shared"), docker_url) as made:
         host = made.worker("host", docker_url)
         parts = host, made.worker("runner"), made.api("one", beside=host), made.api("other")
-        with up(docker_url, *parts):
-            yield World(made, *parts)
+        with run_processes(docker_url, *parts):
+            yield Cluster(made, *parts)
 
 
 @pytest.fixture(scope="module")
@@ -45,99 +45,99 @@ def engine(docker_url: str) -> Iterator[docker.APIClient]:
     client.close()
 
 
-def test_what_one_api_begins_the_other_shows(world: World, repositories: Path, docker_url: str) -> None:
+def test_apis_share_state(cluster: Cluster, repositories: Path, docker_url: str) -> None:
     source = application(repositories / "spread", server(command=SERVE.replace("'", "'echo it serves; ", 1)))
-    world.one.ok("deploy", source.url, "--name", "spread")
-    assert httpx.get(world.other.address("spread")).text == "ok\n"
-    [instance] = world.other.api("GET", "/api/v1/apps/spread/instances").json()["instances"]
-    assert instance["provider_id"] == f"docker-{world.host.name}"
-    text = world.one.api("GET", "/api/v1/apps/spread/logs").json()
+    cluster.one.ok("deploy", source.url, "--name", "spread")
+    assert httpx.get(cluster.other.address("spread")).text == "ok\n"
+    [instance] = cluster.other.api("GET", "/api/v1/apps/spread/instances").json()["instances"]
+    assert instance["provider_id"] == f"docker-{cluster.host.name}"
+    text = cluster.one.api("GET", "/api/v1/apps/spread/logs").json()
     assert (text["lines"][0]["text"], text["problems"]) == ("it serves", [])
-    [problem] = world.other.api("GET", "/api/v1/apps/spread/logs").json()["problems"]
+    [problem] = cluster.other.api("GET", "/api/v1/apps/spread/logs").json()["problems"]
     assert instance["provider_id"] in problem["message"]
-    world.other.ok("delete", "spread", "--yes")
-    assert left(docker_url, "spread") == []
+    cluster.other.ok("delete", "spread", "--yes")
+    assert list_engine_objects(docker_url, "spread") == []
 
 
-def test_both_workers_carry_runs(world: World) -> None:
-    told = json.loads(world.topology.cli("task-queue", "describe", "--task-queue", "iarnet", "--output", "json"))
-    pollers = {poller["identity"].split("@")[0] for poller in told["pollers"]}
-    assert pollers == {world.host.name, world.runner.name}
+def test_both_workers_poll_the_task_queue(cluster: Cluster) -> None:
+    queue = json.loads(cluster.topology.cli("task-queue", "describe", "--task-queue", "iarnet", "--output", "json"))
+    pollers = {poller["identity"].split("@")[0] for poller in queue["pollers"]}
+    assert pollers == {cluster.host.name, cluster.runner.name}
 
 
-def test_a_registered_provider_has_one_home_and_every_api_can_ask_it(world: World, docker_url: str) -> None:
-    """Registered and removed by way of APIs that have no worker."""
+def test_registered_provider_has_one_home_node_and_every_api_can_query_it(cluster: Cluster, docker_url: str) -> None:
+    """The provider is added and removed through APIs that have no worker."""
     same = {"id": "again", "name": "The engine again", "type": "docker", "url": docker_url}
-    added = world.other.api("POST", "/api/v1/providers", {**same, "config": {"gateway": "false"}})
+    added = cluster.other.api("POST", "/api/v1/providers", {**same, "config": {"gateway": "false"}})
     assert added.status_code == 201, added.text
 
     def taken() -> str:
-        found = world.one.api("GET", "/api/v1/providers/again")
+        found = cluster.one.api("GET", "/api/v1/providers/again")
         return found.json()["info"]["home"] if found.is_success and found.json()["status"] == "active" else ""
 
-    assert until(taken, "a worker takes it up") in {world.host.name, world.runner.name}
+    assert until(taken, "a worker claims it") in {cluster.host.name, cluster.runner.name}
 
     def attached() -> int:
-        said = [process.log.read_text() for process in (world.host, world.runner)]
-        return sum(text.count('"event": "provider attached", "provider": "again"') for text in said)
+        logs = [process.log.read_text() for process in (cluster.host, cluster.runner)]
+        return sum(text.count('"event": "provider attached", "provider": "again"') for text in logs)
 
-    assert until(attached, "it says so") == 1
-    for api in (world.one, world.other):
+    assert until(attached, "it is logged") == 1
+    for api in (cluster.one, cluster.other):
         until(
-            lambda api=api: api.api("POST", "/api/v1/providers/again/test").json().get("reachable"), "it can be asked"
+            lambda api=api: api.api("POST", "/api/v1/providers/again/test").json().get("reachable"), "it is reachable"
         )
-    assert world.one.api("DELETE", "/api/v1/providers/again").status_code == 204
+    assert cluster.one.api("DELETE", "/api/v1/providers/again").status_code == 204
 
     def let_go() -> bool:
-        said = [process.log.read_text() for process in (world.host, world.runner)]
-        gone = world.other.api("GET", "/api/v1/providers/again").status_code == 404
-        return gone and any('"event": "provider removed", "provider": "again"' in text for text in said)
+        logs = [process.log.read_text() for process in (cluster.host, cluster.runner)]
+        gone = cluster.other.api("GET", "/api/v1/providers/again").status_code == 404
+        return gone and any('"event": "provider removed", "provider": "again"' in text for text in logs)
 
-    until(let_go, "its worker lets go of it")
+    until(let_go, "its worker detaches it")
 
 
-def test_an_api_and_a_worker_die_and_nobody_waits_for_them(
-    world: World, repositories: Path, engine: docker.APIClient
+def test_deployment_survives_loss_of_api_and_worker(
+    cluster: Cluster, repositories: Path, engine: docker.APIClient
 ) -> None:
     slow = component("web", SLOW, kind="web", ports="[8080]", publish="true")
     source = application(repositories / "orphaned", slow, worker("second", needs="[web]"))
-    world.one.ok("import", source.url, "--name", "orphaned")
-    begun = world.one.api("POST", "/api/v1/apps/orphaned/deploy", {})
-    until(lambda: runs(engine, "iarnet-orphaned-web-r1-0"), "the slow one starts")
-    world.one.kill()
-    world.runner.kill()
-    say_go(engine, "iarnet-orphaned-web-r1-0")
-    assert world.other.finished(begun)["status"] == "succeeded"
-    assert httpx.get(world.other.address("orphaned") + "/go").is_success
-    assert world.other.api("GET", "/api/v1/apps/orphaned").json()["status"] == "running"
-    world.runner.up()
+    cluster.one.ok("import", source.url, "--name", "orphaned")
+    begun = cluster.one.api("POST", "/api/v1/apps/orphaned/deploy", {})
+    until(lambda: is_running(engine, "iarnet-orphaned-web-r1-0"), "the slow one starts")
+    cluster.one.kill()
+    cluster.runner.kill()
+    release_instance(engine, "iarnet-orphaned-web-r1-0")
+    assert cluster.other.wait_for_run(begun)["status"] == "succeeded"
+    assert httpx.get(cluster.other.address("orphaned") + "/go").is_success
+    assert cluster.other.api("GET", "/api/v1/apps/orphaned").json()["status"] == "running"
+    cluster.runner.up()
 
 
-def test_what_a_node_alone_can_do_goes_on_when_it_is_back(
-    world: World, repositories: Path, engine: docker.APIClient
+def test_node_specific_work_resumes_when_the_node_returns(
+    cluster: Cluster, repositories: Path, engine: docker.APIClient
 ) -> None:
     slow = component("web", SLOW, kind="web", ports="[8080]", publish="true")
     source = application(repositories / "patient", slow, worker("second", needs="[web]"))
-    world.other.ok("deploy", source.url, "--name", "patient", "--detach")
-    until(lambda: runs(engine, "iarnet-patient-web-r1-0"), "the slow one starts")
+    cluster.other.ok("deploy", source.url, "--name", "patient", "--detach")
+    until(lambda: is_running(engine, "iarnet-patient-web-r1-0"), "the slow one starts")
     before = containers(engine, "patient")
-    world.host.kill()
-    say_go(engine, "iarnet-patient-web-r1-0")
-    assert world.other.api("GET", "/api/v1/apps/patient").json()["status"] == "deploying"
-    world.host.up()
-    assert ended(world.other, "patient")["status"] == "succeeded"
+    cluster.host.kill()
+    release_instance(engine, "iarnet-patient-web-r1-0")
+    assert cluster.other.api("GET", "/api/v1/apps/patient").json()["status"] == "deploying"
+    cluster.host.up()
+    assert wait_for_deployment(cluster.other, "patient")["status"] == "succeeded"
     after = containers(engine, "patient")
     assert {name: after[name] for name in before} == before, "no second container, none restarted"
 
 
-def test_an_absent_node_is_an_error_with_its_name(world: World, repositories: Path) -> None:
+def test_unreachable_node_is_named_in_the_error(cluster: Cluster, repositories: Path) -> None:
     source = application(repositories / "absent", worker("alone"))
-    world.other.ok("deploy", source.url, "--name", "absent")
-    world.host.kill()
-    done = world.other.cli("--json", "stop", "absent")
+    cluster.other.ok("deploy", source.url, "--name", "absent")
+    cluster.host.kill()
+    done = cluster.other.cli("--json", "stop", "absent")
     assert done.code != 0
-    failure = world.other.api("GET", "/api/v1/apps/absent").json()["deployment"]["failure"]
+    failure = cluster.other.api("GET", "/api/v1/apps/absent").json()["deployment"]["failure"]
     assert failure["code"] == "NodeUnreachable", failure
-    assert world.host.name in failure["message"], failure
-    world.host.up()
-    world.other.ok("stop", "absent")
+    assert cluster.host.name in failure["message"], failure
+    cluster.host.up()
+    cluster.other.ok("stop", "absent")

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess, node, until
-from tests.integration.gateway_world import free_port
-from tests.integration.pebble_world import PebbleWorld, pebble_world
+from tests.e2e.harness import NodeProcess, run_node, until
+from tests.integration.gateway_harness import free_port
+from tests.integration.pebble_server import PebbleServer, run_pebble
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -21,11 +21,11 @@ HOST, LOST = "minted.example.org", "lost.example.org"
 
 
 @dataclass(frozen=True)
-class World:
-    """A node, and an ACME server that asks it for proofs. Clients trust that server and nobody else."""
+class AcmeNode:
+    """A node and an ACME server. Clients trust only that server's root."""
 
     node: NodeProcess
-    pebble: PebbleWorld
+    pebble: PebbleServer
     https_port: int
     trusting: ssl.SSLContext
 
@@ -40,7 +40,7 @@ class World:
             return answer.splitlines()[-1], hashlib.sha256(tls.getpeercert(binary_form=True) or b"").hexdigest()
 
     def answers(self, host: str) -> bool:
-        """False while there is no handshake for it."""
+        """Return False while the TLS handshake for `host` fails."""
         try:
             return self.greeted(host)[0] == "ok"
         except (ssl.SSLError, ConnectionResetError):
@@ -57,9 +57,9 @@ class World:
 
 
 @pytest.fixture(scope="module")
-async def world(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> AsyncIterator[World]:
+async def acme_node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> AsyncIterator[AcmeNode]:
     folder, http_port, https_port = tmp_path_factory.mktemp("node"), free_port(), free_port()
-    async with pebble_world(folder, http_port) as pebble:
+    async with run_pebble(folder, http_port) as pebble:
         settings = {
             "IARNET_GATEWAY__HTTP_PORT": str(http_port),
             "IARNET_GATEWAY__HTTPS_PORT": str(https_port),
@@ -67,48 +67,48 @@ async def world(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> As
             "IARNET_GATEWAY__ACME__CA_BUNDLE": str(pebble.ca_bundle),
             "IARNET_GATEWAY__ACME__AGREE": "true",
         }
-        with node(folder / "node", docker_url, **settings) as running:
+        with run_node(folder / "node", docker_url, **settings) as running:
             trusting = ssl.create_default_context(cadata=await pebble.root())
-            yield World(running, pebble, https_port, trusting)
+            yield AcmeNode(running, pebble, https_port, trusting)
 
 
 @pytest.fixture(scope="module")
-def minted(world: World, tmp_path_factory: pytest.TempPathFactory) -> None:
+def minted(acme_node: AcmeNode, tmp_path_factory: pytest.TempPathFactory) -> None:
     source = application(tmp_path_factory.mktemp("repository") / "minted", server(publish="false"))
-    world.node.ok("deploy", source.url, "--name", "minted")
-    added = world.node.ok("domains", "add", HOST, "minted", "web", "--acme")
+    acme_node.node.ok("deploy", source.url, "--name", "minted")
+    added = acme_node.node.ok("domains", "add", HOST, "minted", "web", "--acme")
     assert added.out.strip().endswith("ready")
 
 
-async def test_a_refusal_is_told_and_concerns_nobody_else(world: World, minted: None) -> None:
-    await world.pebble.lose(LOST)
-    refused = world.node.cli("domains", "add", LOST, "minted", "web", "--acme")
+async def test_failed_issuance_is_reported_and_isolated(acme_node: AcmeNode, minted: None) -> None:
+    await acme_node.pebble.lose(LOST)
+    refused = acme_node.node.cli("domains", "add", LOST, "minted", "web", "--acme")
     assert refused.code != 0
     assert LOST in refused.err
-    assert "The name must lead to this machine" in refused.err
-    assert world.domain(LOST)["state"] == "failed"
-    assert world.greeted()[0] == "ok"
-    await world.pebble.find(LOST)
-    world.node.temporal("workflow", "signal", "--workflow-id", f"certificate.{LOST}", "--name", "changed")
-    until(lambda: world.domain(LOST)["state"] == "ready", "it has a certificate when it is tried again")
-    until(lambda: world.answers(LOST), "a moment after that it is used")
+    assert "The domain must resolve to this machine" in refused.err
+    assert acme_node.domain(LOST)["state"] == "failed"
+    assert acme_node.greeted()[0] == "ok"
+    await acme_node.pebble.find(LOST)
+    acme_node.node.temporal("workflow", "signal", "--workflow-id", f"certificate.{LOST}", "--name", "changed")
+    until(lambda: acme_node.domain(LOST)["state"] == "ready", "it has a certificate when it is tried again")
+    until(lambda: acme_node.answers(LOST), "a moment after that it is used")
 
 
-async def test_a_restarted_node_watches_what_nobody_watches(world: World, minted: None) -> None:
-    before = world.greeted()
-    world.node.kill()
-    world.node.temporal("workflow", "terminate", "--workflow-id", f"certificate.{HOST}")
-    assert world.greeted() == before
-    world.node.up()
-    until(lambda: world.watch(HOST).endswith("RUNNING"), "its certificate is watched again")
-    until(lambda: world.greeted() != before, "a new one is in use")
-    assert world.greeted()[0] == "ok"
+async def test_restarted_node_restarts_missing_certificate_watch(acme_node: AcmeNode, minted: None) -> None:
+    before = acme_node.greeted()
+    acme_node.node.kill()
+    acme_node.node.temporal("workflow", "terminate", "--workflow-id", f"certificate.{HOST}")
+    assert acme_node.greeted() == before
+    acme_node.node.up()
+    until(lambda: acme_node.watch(HOST).endswith("RUNNING"), "its certificate is watched again")
+    until(lambda: acme_node.greeted() != before, "a new one is in use")
+    assert acme_node.greeted()[0] == "ok"
 
 
-async def test_nothing_is_left_of_the_domains_of_an_app_that_is_deleted(world: World, minted: None) -> None:
-    world.node.ok("delete", "minted", "--yes")
-    until(lambda: world.watch(HOST).endswith("COMPLETED"), "its watch has ended")
-    assert world.domain(HOST) is None
-    kept = json.loads(world.node.ok("secrets", "ls", "--json").out)["names"]
+async def test_deleting_application_removes_domains_and_keys(acme_node: AcmeNode, minted: None) -> None:
+    acme_node.node.ok("delete", "minted", "--yes")
+    until(lambda: acme_node.watch(HOST).endswith("COMPLETED"), "its watch has ended")
+    assert acme_node.domain(HOST) is None
+    kept = json.loads(acme_node.node.ok("secrets", "ls", "--json").out)["names"]
     assert [name for name in kept if name.startswith(f"tls/{HOST}")] == []
     assert any(name.startswith("acme/") for name in kept)

@@ -1,4 +1,4 @@
-"""A compose file with nothing but itself: what it says is what runs."""
+"""A Compose project runs as it is declared."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 import docker
 import pytest
 
-from tests.contract.docker_engine import IMAGE, said, swept
+from tests.contract.docker_engine import IMAGE, exec_output, sweeping_client
 from tests.e2e.harness import NodeProcess
 from tests.e2e.repository import repository
 
@@ -48,11 +48,13 @@ DOCKERFILE = f'FROM {IMAGE}\nCMD ["httpd", "-f", "-p", "8080", "-h", "/srv/pages
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
-def test_what_it_says_is_what_runs(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+def test_compose_options_reach_the_containers(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient
+) -> None:
     app = f"composed-{running.name}"
     files = {"web__Dockerfile": DOCKERFILE, "pages__index_DOT_html": "page\n", "token_DOT_txt": "t0ken"}
     source = repository(repositories / "composed", compose_DOT_yaml=COMPOSE, **files)
@@ -65,7 +67,7 @@ def test_what_it_says_is_what_runs(running: NodeProcess, repositories: Path, eng
     [back] = running.containers(app)["back"]
 
     def within(container: str, *command: str) -> str:
-        return said(engine, container, *command).strip()
+        return exec_output(engine, container, *command).strip()
 
     assert within(web, "cat", "/srv/pages/index.html") == "page"
     assert within(web, "cat", "/run/secrets/token", "/run/secrets/absent") == "t0kenfrom a person"

@@ -1,4 +1,4 @@
-"""Names with certificates, as people use them: a browser that trusts the node's own authority."""
+"""Domains and certificates, as a browser sees them."""
 
 import json
 import socket
@@ -10,11 +10,11 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.e2e.busybox import application, described, server
-from tests.e2e.harness import NodeProcess, node, until
+from tests.certificate_signer import Signer
+from tests.e2e.busybox import application, render_manifest, server
+from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.test_gateway import greeting
-from tests.integration.gateway_world import free_port
-from tests.signing import Signer
+from tests.integration.gateway_harness import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -24,7 +24,7 @@ HTTP_PORT, HTTPS_PORT = free_port(), free_port()
 @pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
     ports = {"IARNET_GATEWAY__HTTP_PORT": str(HTTP_PORT), "IARNET_GATEWAY__HTTPS_PORT": str(HTTPS_PORT)}
-    with node(tmp_path_factory.mktemp("node"), docker_url, **ports) as made:
+    with run_node(tmp_path_factory.mktemp("node"), docker_url, **ports) as made:
         yield made
 
 
@@ -36,7 +36,7 @@ def _no_domain_is_left(running: NodeProcess) -> Iterator[None]:
 
 
 class Browser:
-    """Speaks HTTP/2, trusts these authorities and nobody else, and finds every name at this machine."""
+    """An HTTP/2 client that trusts only the given CAs and resolves every name to this machine."""
 
     def __init__(self, *authorities: str) -> None:
         trusted = ssl.create_default_context(cadata="\n".join(authorities))
@@ -53,16 +53,14 @@ class Browser:
         headers, asked = {"host": f"{host}:{port}"}, {"sni_hostname": host}
         return self._http.get(f"{scheme}://127.0.0.1:{port}{path}", headers=headers, extensions=asked)
 
-    def shown(self, host: str) -> bytes:
-        """The certificate of the connection that it has to this name."""
+    def peer_certificate(self, host: str) -> bytes:
+        """Return the certificate of the open connection to `host`."""
         found: Any = self.get(host).extensions["network_stream"].get_extra_info("ssl_object")
         certificate: bytes = found.getpeercert(True)
         return certificate
 
 
-def test_a_name_is_reached_with_our_own_certificate_while_everything_is_replaced(
-    running: NodeProcess, repositories: Path
-) -> None:
+def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "named", server(command=greeting("one"), publish="false"))
     running.ok("deploy", source.url, "--name", "named")
     url = f"https://named.localhost:{HTTPS_PORT}"
@@ -73,18 +71,20 @@ def test_a_name_is_reached_with_our_own_certificate_while_everything_is_replaced
         assert (answer.text.strip(), answer.http_version) == ("one", "HTTP/2")
         moved = browser.get("named.localhost", "/a?b=c", tls=False)
         assert (moved.status_code, moved.headers["location"]) == (308, f"{url}/a?b=c")
-        source.write("iarnet.yaml", described(server(command=greeting("two", late=1), publish="false"))).commit()
+        source.write(
+            "iarnet.yaml", render_manifest(server(command=greeting("two", late=1), publish="false"))
+        ).commit()
         changing = running.ok("deploy", "named", "--detach")
         assert changing.code == 0
-        heard: list[tuple[int, str]] = []
+        responses: list[tuple[int, str]] = []
 
         def asked() -> bool:
             answer = browser.get("named.localhost")
-            heard.append((answer.status_code, answer.text.strip()))
-            return heard[-20:].count((200, "two")) == 20
+            responses.append((answer.status_code, answer.text.strip()))
+            return responses[-20:].count((200, "two")) == 20
 
         until(asked, "the new one answers")
-        assert set(heard) <= {(200, "one"), (200, "two")}
+        assert set(responses) <= {(200, "one"), (200, "two")}
         running.kill()
         assert browser.get("named.localhost").status_code == 200
         running.up()
@@ -93,7 +93,7 @@ def test_a_name_is_reached_with_our_own_certificate_while_everything_is_replaced
         stranger.get("named.localhost")
 
 
-def test_a_certificate_from_files_is_checked_and_replaced_under_open_connections(
+def test_uploaded_certificate_is_validated_and_replaced_without_closing_connections(
     running: NodeProcess, repositories: Path
 ) -> None:
     source = application(repositories / "filed", server(command=greeting("filed"), publish="false"))
@@ -117,17 +117,15 @@ def test_a_certificate_from_files_is_checked_and_replaced_under_open_connections
     first = give("filed.example.org")
     running.ok("domains", "add", "filed.example.org", "filed", "web", *files)
     with Browser(signer.pem) as open_before, Browser(signer.pem) as later:
-        assert open_before.shown("filed.example.org") == first
+        assert open_before.peer_certificate("filed.example.org") == first
         second = give("*.example.org")
         running.ok("domains", "add", "filed.example.org", "filed", "web", *files, "--replace")
-        assert later.shown("filed.example.org") == second
-        assert open_before.shown("filed.example.org") == first, "its connection was left alone"
+        assert later.peer_certificate("filed.example.org") == second
+        assert open_before.peer_certificate("filed.example.org") == first, "its connection was left alone"
     assert "uploaded" in running.ok("domains", "filed").out
 
 
-def test_a_port_that_something_else_holds_is_said_and_the_rest_goes_on(
-    running: NodeProcess, repositories: Path
-) -> None:
+def test_busy_ingress_port_is_reported_and_isolated(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "held", server(command=greeting("held")))
     running.ok("deploy", source.url, "--name", "held")
     add = ("domains", "add", "held.localhost", "held", "web", "--http-only")
@@ -136,7 +134,7 @@ def test_a_port_that_something_else_holds_is_said_and_the_rest_goes_on(
         assert refused.code == 1
         assert "GatewayRefused" in refused.err
         assert "gateway.http_port" in refused.err
-        assert running.ok("domains").out.startswith("no domains")
+        assert running.ok("domains").out.startswith("No domains")
         assert httpx.get(running.address("held")).text.strip() == "held"
     running.ok(*add)
     with Browser() as browser:

@@ -7,8 +7,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.contract.docker_engine import only
-from tests.e2e.engine import left
+from tests.contract.docker_engine import exclusive_app_name
+from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, example
 
@@ -17,8 +17,10 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 @dataclass(frozen=True)
 class Example:
-    """`use` does what the application is for and fails when it does not work. `change` alters the components
-    `changed`, and no others, so that `shows` is at `/` afterwards. `through`: the way in, `cli` or `api`."""
+    """`use` exercises the application.
+
+    `change` alters exactly the components `changed`, after which `/` contains `shows`. `through` is `cli` or `api`.
+    """
 
     name: str
     through: str
@@ -120,7 +122,7 @@ EXAMPLES = [
 ]
 
 
-class Way:
+class Driver:
     """The same steps through the command line or the API."""
 
     def __init__(self, node: NodeProcess, through: str) -> None:
@@ -133,11 +135,11 @@ class Way:
         else:
             self.finished("POST", "/api/v1/apps", {"name": app, "url": source.url, "ref": "main"})
 
-    def change(self, app: str, what: str) -> None:
+    def change(self, app: str, verb: str) -> None:
         if self.cli:
-            self.node.ok(what, app)
+            self.node.ok(verb, app)
         else:
-            self.finished("POST", f"/api/v1/apps/{app}/{what}", {})
+            self.finished("POST", f"/api/v1/apps/{app}/{verb}", {})
 
     def delete(self, app: str) -> None:
         if self.cli:
@@ -146,38 +148,40 @@ class Way:
             self.finished("DELETE", f"/api/v1/apps/{app}?keep_data=false", None)
 
     def finished(self, method: str, path: str, body: object) -> None:
-        progress = self.node.finished(self.node.api(method, path, body))
+        progress = self.node.wait_for_run(self.node.api(method, path, body))
         assert progress["status"] == "succeeded", progress
 
 
 @pytest.fixture
-def app(what: Example) -> Iterator[str]:
-    with only(f"{what.name}-example") as name:
+def app(case: Example) -> Iterator[str]:
+    with exclusive_app_name(f"{case.name}-example") as name:
         yield name
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("what", EXAMPLES, ids=lambda e: e.name)
-def test_a_whole_life(what: Example, app: str, running: NodeProcess, repositories: Path, docker_url: str) -> None:
-    way = Way(running, what.through)
-    source = example(what.name, repositories)
-    way.create(source, app)
-    way.change(app, "deploy")
+@pytest.mark.parametrize("case", EXAMPLES, ids=lambda e: e.name)
+def test_example_life_cycle(
+    case: Example, app: str, running: NodeProcess, repositories: Path, docker_url: str
+) -> None:
+    driver = Driver(running, case.through)
+    source = example(case.name, repositories)
+    driver.create(source, app)
+    driver.change(app, "deploy")
     with httpx.Client(base_url=running.address(app), timeout=20, follow_redirects=True) as web:
-        what.use(web)
+        case.use(web)
         before = running.containers(app)
 
-        what.change(source)
+        case.change(source)
         source.commit()
-        way.change(app, "deploy")
-        assert what.shows in until(lambda: web.get("/").text, "it answers")
+        driver.change(app, "deploy")
+        assert case.shows in until(lambda: web.get("/").text, "it answers")
         after = running.containers(app)
-        assert {c for c in after if after[c] != before.get(c)} == what.changed
+        assert {c for c in after if after[c] != before.get(c)} == case.changed
 
-    way.change(app, "stop")
+    driver.change(app, "stop")
     assert running.instances(app) == {}
-    way.change(app, "start")
-    assert what.shows in httpx.get(running.address(app), timeout=20).text
-    way.delete(app)
-    assert left(docker_url, app) == []
+    driver.change(app, "start")
+    assert case.shows in httpx.get(running.address(app), timeout=20).text
+    driver.delete(app)
+    assert list_engine_objects(docker_url, app) == []
     assert running.api("GET", f"/api/v1/apps/{app}").status_code == 404

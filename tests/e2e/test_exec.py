@@ -1,4 +1,4 @@
-"""Commands where a component runs, as people type them."""
+"""`iarnet exec` with pipes and terminals."""
 
 import os
 import pty
@@ -28,8 +28,8 @@ def shop(running: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Iter
     running.ok("delete", "typed", "--yes")
 
 
-def test_what_is_piped_in_comes_out_as_it_is(shop: NodeProcess) -> None:
-    """Larger than all buffers on the way, and no text."""
+def test_passes_piped_data_unchanged(shop: NodeProcess) -> None:
+    """The data is binary and larger than every buffer on the way."""
     data = os.urandom(1 << 20)
     line = [*COMMAND, "-i", "typed", "web", "sh", "-c", "echo careful >&2; cat; exit 4"]
     done = subprocess.run(line, input=data, capture_output=True, env=shop.environment, timeout=60, check=False)
@@ -37,8 +37,8 @@ def test_what_is_piped_in_comes_out_as_it_is(shop: NodeProcess) -> None:
     assert done.stdout == data
 
 
-def test_without_a_terminal_nothing_is_read(shop: NodeProcess) -> None:
-    """As in a loop of a script, whose own input it would eat."""
+def test_ignores_stdin_without_terminal(shop: NodeProcess) -> None:
+    """Otherwise `exec` in a shell loop would consume the script's input."""
     done = subprocess.run(
         [*COMMAND, "typed", "web", "cat"],
         input=b"of the script",
@@ -50,7 +50,7 @@ def test_without_a_terminal_nothing_is_read(shop: NodeProcess) -> None:
     assert (done.returncode, done.stdout) == (0, b"")
 
 
-def test_a_terminal_is_led_there(shop: NodeProcess) -> None:
+def test_forwards_terminal_size_and_interrupt(shop: NodeProcess) -> None:
     ours, its = pty.openpty()
     ioctl(its, TIOCSWINSZ, pack("HHHH", 45, 123, 0, 0))
     sized = "until [ \"$(stty size)\" = '45 123' ]; do stty size; sleep 1; done"
@@ -81,6 +81,6 @@ def until_seen(terminal: int, end: bytes) -> bytes:
     return seen
 
 
-def test_what_does_not_run_is_refused_in_words(shop: NodeProcess, tmp_path: Path) -> None:
+def test_rejects_unknown_component(shop: NodeProcess, tmp_path: Path) -> None:
     refused = shop.cli("exec", "typed", "absent", "ls")
     assert (refused.code, "no component 'absent'" in refused.err, "it has web" in refused.err) == (4, True, True)

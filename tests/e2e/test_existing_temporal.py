@@ -1,4 +1,4 @@
-"""A node against a Temporal that was there before it, with its store on PostgreSQL."""
+"""A node with an external Temporal server and its store on PostgreSQL."""
 
 import asyncio
 import json
@@ -20,11 +20,11 @@ from iarnet.config.settings import load_settings
 from iarnet.errors import IarnetError, PrerequisiteMissing
 from tests.contract import postgres
 from tests.e2e.busybox import application, server
-from tests.e2e.elsewhere import line
-from tests.e2e.engine import left
-from tests.e2e.harness import PROGRAMS, NodeProcess, node, until
-from tests.integration.remote_engine import Authority, mutual_tls
-from workers.temporal.client import connection
+from tests.e2e.engine import list_engine_objects
+from tests.e2e.harness import PROGRAMS, NodeProcess, run_node, until
+from tests.e2e.threaded_relay import run_relay
+from tests.integration.remote_engine import CertificateAuthority, mutual_tls
+from workers.temporal.client import connect_temporal
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -33,7 +33,7 @@ ATTRIBUTES = {"IarnetApp", "IarnetNode", "IarnetCause", "IarnetRevision"}
 
 @dataclass(frozen=True)
 class Server:
-    """Somebody else's Temporal."""
+    """An external Temporal server."""
 
     process: subprocess.Popen[bytes]
     port: int
@@ -72,32 +72,32 @@ def temporal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 @pytest.fixture(scope="module")
 def postgresql() -> Iterator[str]:
-    with postgres.cluster() as url:
+    with postgres.temporary_cluster() as url:
         yield url
 
 
 @contextmanager
-def its_node(directory: Path, docker_url: str, postgresql: str, **temporal: str) -> Iterator[NodeProcess]:
+def run_external_node(directory: Path, docker_url: str, postgresql: str, **temporal: str) -> Iterator[NodeProcess]:
     """`temporal`: keys of that section, in the form of variables."""
     database = f"iarnet_{secrets.token_hex(4)}"
-    postgres.execute(postgresql, f"CREATE DATABASE {database}")
-    with node(
+    postgres.execute_sql(postgresql, f"CREATE DATABASE {database}")
+    with run_node(
         directory, docker_url, IARNET_DATABASE_URL=f"{postgresql}/{database}", **variables(temporal)
     ) as running:
         yield running
 
 
-def test_it_brings_what_it_needs_and_leaves_the_rest_alone(
+def test_creates_namespace_and_leaves_server_running(
     tmp_path: Path, repositories: Path, docker_url: str, temporal: Server, postgresql: str
 ) -> None:
-    with its_node(tmp_path, docker_url, postgresql, ADDRESS=temporal.address) as running:
+    with run_external_node(tmp_path, docker_url, postgresql, ADDRESS=temporal.address) as running:
         found = temporal.cli("operator", "namespace", "describe", "--namespace", "iarnet")
-        assert days(found) == 30
+        assert retention_days(found) == 30
         known = temporal.cli("operator", "search-attribute", "list", "--namespace", "iarnet")
         assert set(known["customAttributes"]) >= ATTRIBUTES, known
         doctor = {c["name"]: c for c in running.cli("doctor", "--json").json["checks"]}
         assert doctor["temporal"]["state"] == doctor["database"]["state"] == "ok", doctor
-        lives(running, repositories, docker_url, "guest")
+        check_life_cycle(running, repositories, docker_url, "guest")
         runs = temporal.cli("workflow", "list", "--namespace", "iarnet", "--query", 'IarnetApp="guest"')
         assert {"DeployApp", "DeleteApp"} <= {run["type"]["name"] for run in runs}
         assert running.down() == 0
@@ -110,66 +110,72 @@ def test_it_brings_what_it_needs_and_leaves_the_rest_alone(
 def test_over_tls_with_a_client_certificate(
     tmp_path: Path, repositories: Path, docker_url: str, temporal: Server, postgresql: str
 ) -> None:
-    """In a namespace that others have made, which kept runs for a day only."""
+    """The namespace already exists, with one day of retention."""
     temporal.cli("operator", "namespace", "create", "--namespace", "theirs", "--retention", "24h")
-    authority = Authority()
+    authority = CertificateAuthority()
     files = certificates(tmp_path, authority)
-    with line(temporal.address, terminating(tmp_path, authority)) as secured:
+    with run_relay(temporal.address, server_tls_context(tmp_path, authority)) as secured:
         settings = {"ADDRESS": f"127.0.0.1:{secured.port}", "NAMESPACE": "theirs", **files}
-        with its_node(tmp_path / "node", docker_url, postgresql, **settings) as running:
-            lives(running, repositories, docker_url, "sealed")
-    assert days(temporal.cli("operator", "namespace", "describe", "--namespace", "theirs")) == 30
+        with run_external_node(tmp_path / "node", docker_url, postgresql, **settings) as running:
+            check_life_cycle(running, repositories, docker_url, "sealed")
+    assert retention_days(temporal.cli("operator", "namespace", "describe", "--namespace", "theirs")) == 30
 
 
-def test_a_node_that_gets_no_temporal_ends_and_says_why(tmp_path: Path) -> None:
+def test_node_exits_when_temporal_is_unreachable(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none", extra=variables({"ADDRESS": "127.0.0.1:1"}))
     done = never.cli("--json", "up", timeout_s=60)
     assert done.code == 1
     error = json.loads(done.err.splitlines()[-1])["error"]
     assert (error["code"], error["where"]) == ("PrerequisiteMissing", "temporal.address")
-    assert error["message"] == "Temporal at 127.0.0.1:1 can't be used: nothing listens there."
+    assert error["message"] == "Cannot connect to Temporal at 127.0.0.1:1: connection refused."
 
 
-async def test_what_can_not_be_used_is_said_in_bounded_time(tmp_path: Path, temporal: Server) -> None:
-    """Nothing here may wait for ever; the silent one is given up by a limit of ours."""
-    ours, theirs = certificates(tmp_path / "ours", Authority()), Authority()
+async def test_classifies_connection_errors(tmp_path: Path, temporal: Server) -> None:
+    """A server that never responds must hit our own timeout."""
+    ours, theirs = certificates(tmp_path / "ours", CertificateAuthority()), CertificateAuthority()
     right = certificates(tmp_path / "theirs", theirs)
-    with line(temporal.address, terminating(tmp_path, theirs)) as secured, socket.create_server(("", 0)) as silent:
+    with (
+        run_relay(temporal.address, server_tls_context(tmp_path, theirs)) as secured,
+        socket.create_server(("", 0)) as silent,
+    ):
         tls = f"127.0.0.1:{secured.port}"
         nobody = f"127.0.0.1:{silent.getsockname()[1]}"
         cases: list[tuple[dict[str, str], str]] = [
-            ({"ADDRESS": "no.invalid:7233"}, "there is no such host"),
-            ({"ADDRESS": nobody}, "it does not answer"),
-            ({"ADDRESS": tls}, "it ends the connection"),
-            ({"ADDRESS": tls, **ours}, "its certificate is not to be trusted"),
-            ({"ADDRESS": tls, **right, "TLS__SERVER_NAME": "else.example"}, "its certificate is for another name"),
-            ({"ADDRESS": temporal.address, **right}, "it does not speak TLS"),
+            ({"ADDRESS": "no.invalid:7233"}, "host not found"),
+            ({"ADDRESS": nobody}, "connection timed out"),
+            ({"ADDRESS": tls}, "the server closed the connection"),
+            ({"ADDRESS": tls, **ours}, "its certificate is not trusted"),
+            (
+                {"ADDRESS": tls, **right, "TLS__SERVER_NAME": "else.example"},
+                "its certificate is for another host name",
+            ),
+            ({"ADDRESS": temporal.address, **right}, "the server does not use TLS"),
         ]
-        told = await asyncio.gather(*(refusal_of(tmp_path, given) for given, _ in cases))
-    assert [error.message.split("can't be used: ")[1] for error in told] == [f"{why}." for _, why in cases]
-    assert all(isinstance(error, PrerequisiteMissing) and error.hint for error in told)
+        errors = await asyncio.gather(*(get_connection_error(tmp_path, case) for case, _ in cases))
+    assert [error.message.split(": ", 1)[1] for error in errors] == [f"{why}." for _, why in cases]
+    assert all(isinstance(error, PrerequisiteMissing) and error.hint for error in errors)
 
 
-async def test_a_certificate_that_can_not_be_read_is_named(tmp_path: Path, temporal: Server) -> None:
+async def test_reports_unreadable_certificate(tmp_path: Path, temporal: Server) -> None:
     settings = {"ADDRESS": temporal.address, "TLS__ENABLED": "true", "TLS__CA_FILE": "/no/ca.pem"}
-    error = await refusal_of(tmp_path, settings)
+    error = await get_connection_error(tmp_path, settings)
     assert (error.code, error.where) == ("InvalidConfig", "temporal.tls.ca_file")
 
 
-def lives(running: NodeProcess, repositories: Path, docker_url: str, app: str) -> None:
-    """A whole life on this node, with nothing left of it."""
+def check_life_cycle(running: NodeProcess, repositories: Path, docker_url: str, app: str) -> None:
+    """Deploy, use and delete an application, and check that nothing is left."""
     source = application(repositories / app, server())
     running.ok("deploy", source.url, "--name", app)
     assert httpx.get(running.address(app)).text == "ok\n"
     running.ok("delete", app, "--yes")
-    assert left(docker_url, app) == []
+    assert list_engine_objects(docker_url, app) == []
 
 
-async def refusal_of(directory: Path, temporal: dict[str, str]) -> IarnetError:
+async def get_connection_error(directory: Path, temporal: dict[str, str]) -> IarnetError:
     environ = {**variables(temporal), "IARNET_DATA_DIR": str(directory)}
     settings = load_settings(None, environ, {}, cwd=directory).settings
     with pytest.raises(IarnetError) as refused:
-        async with connection(settings, "test@1"):
+        async with connect_temporal(settings, "test@1"):
             pass
     return refused.value
 
@@ -178,8 +184,8 @@ def variables(temporal: dict[str, str]) -> dict[str, str]:
     return {f"IARNET_TEMPORAL__{key}": value for key, value in temporal.items()}
 
 
-def certificates(directory: Path, authority: Authority) -> dict[str, str]:
-    """Those of a client, as settings."""
+def certificates(directory: Path, authority: CertificateAuthority) -> dict[str, str]:
+    """Write a client certificate and return the settings that use it."""
     directory.mkdir(parents=True, exist_ok=True)
     certificate, key = authority.issue("node")
     files = {"CA_FILE": authority.pem, "CERT_FILE": certificate, "KEY_FILE": key}
@@ -188,8 +194,8 @@ def certificates(directory: Path, authority: Authority) -> dict[str, str]:
     return {"TLS__ENABLED": "true", **{f"TLS__{name}": str(directory / f"{name}.pem") for name in files}}
 
 
-def terminating(directory: Path, authority: Authority) -> ssl.SSLContext:
-    """A server's side of TLS that speaks HTTP/2, as gRPC wants it."""
+def server_tls_context(directory: Path, authority: CertificateAuthority) -> ssl.SSLContext:
+    """Return a server TLS context that offers HTTP/2 for gRPC."""
     folder = directory / "server"
     folder.mkdir()
     context = mutual_tls(authority, folder)
@@ -197,8 +203,8 @@ def terminating(directory: Path, authority: Authority) -> ssl.SSLContext:
     return context
 
 
-def days(namespace: Any) -> float:
-    """For how many finished runs are kept."""
+def retention_days(namespace: Any) -> float:
+    """Return the namespace's retention in days."""
     kept = namespace["config"]["workflowExecutionRetentionTtl"]
     return float(str(kept).removesuffix("s")) / 86400
 

@@ -1,4 +1,4 @@
-"""The main job, on the smallest application there is."""
+"""From a Git URL to a running application."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -6,11 +6,11 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.contract.docker_engine import only
+from tests.contract.docker_engine import exclusive_app_name
 from tests.e2e.busybox import SERVE, application, server
-from tests.e2e.engine import left
+from tests.e2e.engine import list_engine_objects
+from tests.e2e.error_assertions import expect_deploy_failure
 from tests.e2e.harness import NodeProcess
-from tests.e2e.refusing import failure
 from tests.e2e.repository import example
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -18,11 +18,11 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 @pytest.fixture
 def app() -> Iterator[str]:
-    with only("first-try") as name:
+    with exclusive_app_name("first-try") as name:
         yield name
 
 
-def test_a_git_url_goes_in_and_a_running_application_comes_out(
+def test_deploys_updates_stops_and_deletes_from_git_url(
     app: str, running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
     source = example("go-hello", repositories)
@@ -44,18 +44,16 @@ def test_a_git_url_goes_in_and_a_running_application_comes_out(
     running.ok("start", app)
     assert "Goodbye" in httpx.get(running.address(app)).text
     running.ok("delete", app, "--yes", "--delete-data")
-    assert left(docker_url, app) == []
+    assert list_engine_objects(docker_url, app) == []
     assert running.cli("status", app).code == 4
 
 
-def test_what_listens_elsewhere_than_analysis_says_runs_all_the_same(
-    running: NodeProcess, repositories: Path
-) -> None:
-    """Its start shows where, and that is kept; until a user says otherwise."""
+def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path) -> None:
+    """The observed port is stored until the user overrides it."""
     app = f"elsewhere-{running.name}"
     source = application(repositories / app, server(command=SERVE.replace("8080", "3000")))
     running.ok("import", source.url, "--name", app)
-    progress = running.finished(running.api("POST", f"/api/v1/apps/{app}/deploy"))
+    progress = running.wait_for_run(running.api("POST", f"/api/v1/apps/{app}/deploy"))
     assert progress["status"] == "succeeded", progress
     assert httpx.get(running.address(app)).text == "ok\n"
     settings = running.api("GET", f"/api/v1/apps/{app}/settings").json()
@@ -65,9 +63,9 @@ def test_what_listens_elsewhere_than_analysis_says_runs_all_the_same(
     running.ok("deploy", app)
     assert running.instances(app) == before
 
-    told = failure(running, app, settings={"web.port": "8081"}, on_failure="hold")
-    assert (told["code"], told["where"]) == ("WrongPort", "web.port")
-    assert "--set web.port=3000" in told["hint"]
+    error = expect_deploy_failure(running, app, settings={"web.port": "8081"}, on_failure="hold")
+    assert (error["code"], error["where"]) == ("WrongPort", "web.port")
+    assert "--set web.port=3000" in error["hint"]
     running.ok("deploy", app, "--set", "web.port=")
     assert httpx.get(running.address(app)).text == "ok\n"
     running.ok("delete", app, "--yes", "--delete-data")

@@ -1,4 +1,4 @@
-"""Traffic that never drops: instances are replaced, killed and mended while users ask."""
+"""No request is lost while instances are replaced, killed and restarted."""
 
 import json
 import threading
@@ -14,11 +14,11 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.gateway.envoy.process.paths import place
-from tests.contract.docker_engine import swept
-from tests.e2e.busybox import application, described, server
+from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e.busybox import application, render_manifest, server
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.load import load
+from tests.e2e.load import generate_load
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -26,12 +26,12 @@ GREET = (
     "sh -c 'mkdir -p /tmp/p && echo {word} > /tmp/p/index.html && sleep {late} && exec httpd -f -p {port} -h /tmp/p'"
 )
 FRONT = "sh -c 'while true; do wget -q -O /dev/null http://back:8080/ || echo failed; sleep 0.02; done'"
-"""Asks its neighbour without end, and says so when it gets no answer."""
+"""Calls `back` forever and prints `failed` for each failure."""
 
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
@@ -39,7 +39,7 @@ def greeting(word: str, late: float = 0, port: int = 8080) -> str:
     return GREET.format(word=word, late=late, port=port)
 
 
-def published(node: NodeProcess, app: str, component: str = "web") -> int:
+def published_port(node: NodeProcess, app: str, component: str = "web") -> int:
     state = node.api("GET", f"/api/v1/apps/{app}").json()
     addresses = next(c["addresses"] for c in state["components"] if c["name"] == component)
     return int(addresses[0].rpartition(":")[2])
@@ -52,7 +52,7 @@ def containers(engine: docker.APIClient, app: str) -> dict[str, str]:
 
 @dataclass
 class Rotation:
-    """When the gateway last sent something to an instance, or tried to, and when that was out of rotation."""
+    """When the gateway last tried an instance, and when the instance left the rotation."""
 
     tried: float = 0.0
     left: float = 0.0
@@ -62,7 +62,7 @@ class Rotation:
 def rotation(node: NodeProcess, instance: str) -> Iterator[Rotation]:
     seen = Rotation()
     done = threading.Event()
-    admin = httpx.HTTPTransport(uds=str(place(node.data / "gateway").admin))
+    admin = httpx.HTTPTransport(uds=str(prepare_envoy_paths(node.data / "gateway").admin))
 
     def look() -> None:
         before = 0
@@ -96,31 +96,33 @@ def envoy(node: NodeProcess) -> psutil.Process:
 def test_a_new_revision_loses_no_request(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "roll", server(command=greeting("one")))
     running.ok("deploy", source.url, "--name", "roll")
-    with load(published(running, "roll")) as users:
-        until(lambda: users.count > 20, "users come")
-        source.write("iarnet.yaml", described(server(command=greeting("two", late=2)))).commit()
+    with generate_load(published_port(running, "roll")) as users:
+        until(lambda: users.count > 20, "requests succeed")
+        source.write("iarnet.yaml", render_manifest(server(command=greeting("two", late=2)))).commit()
         running.ok("deploy", "roll")
-        until(lambda: users.answers.get("two", 0) > 50, "users see the new one")
+        until(lambda: users.answers.get("two", 0) > 50, "the new revision responds")
     assert users.failures == []
     assert set(users.answers) == {"one", "two"}
 
 
-def test_routes_outlive_what_they_lead_to(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+def test_routes_survive_removal_of_their_backends(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient
+) -> None:
     old = server("old", greeting("old"), publish="false")
     source = application(repositories / "ways", server(command=greeting("one")), old)
     running.ok("deploy", source.url, "--name", "ways")
     running.ok("routes", "add", "ways", "web", "--id", "ways-split", "--to", "web@1=50", "--to", "old=50")
-    with load(published(running, "ways")) as users:
+    with generate_load(published_port(running, "ways")) as users:
         until(lambda: set(users.answers) == {"one", "old"}, "both answer")
-        source.write("iarnet.yaml", described(server(command=greeting("two", late=1)))).commit()
+        source.write("iarnet.yaml", render_manifest(server(command=greeting("two", late=1)))).commit()
         planned = running.ok("plan", "ways", "--json").json
         running.ok("deploy", "ways")
-        until(lambda: users.answers.get("two", 0) > 50, "users see the new one")
+        until(lambda: users.answers.get("two", 0) > 50, "the new revision responds")
     assert users.failures == []
-    told = "nobody takes HTTP requests to old:8080"
-    assert [note for note in planned["notes"] if note.startswith(f"route ways-split: {told}")]
+    expected_note = "no HTTP backend is available for old:8080"
+    assert [note for note in planned["notes"] if note.startswith(f"route ways-split: {expected_note}")]
     added = next(r for r in running.ok("routes", "ways", "--json").json["routes"] if r["id"] == "ways-split")
-    assert added["notes"][1].startswith(told)
+    assert added["notes"][1].startswith(expected_note)
     before = containers(engine, "ways")
     running.ok("deploy", "ways", "--set", "web.limits.requests=7")
     assert containers(engine, "ways") == before, "no instance knows of limits"
@@ -128,69 +130,71 @@ def test_routes_outlive_what_they_lead_to(running: NodeProcess, repositories: Pa
     assert derived["limits"]["requests"] == 7
 
 
-def test_neighbours_lose_no_request_either(
+def test_traffic_between_components_loses_no_request(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     back = server("back", greeting("one"), publish="false")
     front = server("front", FRONT, needs="[back]", publish="false", ports="[]", health="none", kind="worker")
     source = application(repositories / "inside", back, front)
     running.ok("deploy", source.url, "--name", "inside")
-    asking = containers(engine, "inside")["iarnet-inside-front-r1-0"]
+    client_container = containers(engine, "inside")["iarnet-inside-front-r1-0"]
     back = server("back", greeting("two", late=2), publish="false")
-    source.write("iarnet.yaml", described(back, front)).commit()
+    source.write("iarnet.yaml", render_manifest(back, front)).commit()
     running.ok("deploy", "inside")
-    assert containers(engine, "inside")["iarnet-inside-front-r1-0"] == asking, "only what changed is replaced"
-    assert "failed" not in engine.logs(asking).decode()
+    assert containers(engine, "inside")["iarnet-inside-front-r1-0"] == client_container, (
+        "only what changed is replaced"
+    )
+    assert "failed" not in engine.logs(client_container).decode()
 
 
-def test_a_killed_replica_costs_its_own_requests_only(
+def test_killed_replica_fails_only_requests_in_flight(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     source = application(repositories / "two", server(command=greeting("ok"), replicas="2"))
     running.ok("deploy", source.url, "--name", "two")
-    with load(published(running, "two"), per_s=100) as users:
-        until(lambda: users.count > 50, "users come")
+    with generate_load(published_port(running, "two"), per_s=100) as users:
+        until(lambda: users.count > 50, "requests succeed")
         with rotation(running, "iarnet-two-web-r1-1") as dead:
             killed, seen = time.monotonic(), users.count
             engine.kill(containers(engine, "two")["iarnet-two-web-r1-1"])
             gone = time.monotonic()
-            until(lambda: users.count > seen + 200, "users go on")
+            until(lambda: users.count > seen + 200, "requests keep succeeding")
     assert dead.left, "it left the rotation"
     print(f"\nkilled: last tried after {max(0.0, dead.tried - killed) * 1000:.0f} ms, out of rotation after", end=" ")
     print(f"{(dead.left - killed) * 1000:.0f} ms, {len(users.failures)} requests failed")
-    assert max(users.failed, default=0.0) < gone, "only what was on its way there"
+    assert max(users.failed, default=0.0) < gone, "only requests in flight failed"
 
 
-def test_traffic_goes_on_without_the_node_and_its_envoy_comes_back(
+def test_traffic_survives_node_kill_and_envoy_is_restarted(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     source = application(repositories / "alone", server(command=greeting("ok")))
     running.ok("deploy", source.url, "--name", "alone")
     before = containers(engine, "alone")
-    port = published(running, "alone")
-    leading = envoy(running)
-    with load(port) as users:
-        until(lambda: users.count > 20, "users come")
+    port = published_port(running, "alone")
+    first_envoy = envoy(running)
+    with generate_load(port) as users:
+        until(lambda: users.count > 20, "requests succeed")
         running.kill()
         seen = users.count
-        until(lambda: users.count > seen + 50, "users go on without the node")
+        until(lambda: users.count > seen + 50, "requests keep succeeding without the node")
         running.up()
         seen = users.count
-        until(lambda: users.count > seen + 50, "users go on with the next node")
+        until(lambda: users.count > seen + 50, "requests keep succeeding with the next node")
     assert users.failures == []
-    assert envoy(running) == leading, "it was adopted"
-    leading.kill()
-    with load(port) as users:
+    assert envoy(running) == first_envoy, "it was adopted"
+    first_envoy.kill()
+    with generate_load(port) as users:
         until(lambda: users.count > 20, "it is back")
-    assert envoy(running) != leading
+    assert envoy(running) != first_envoy
     assert containers(engine, "alone") == before, "no container is touched"
-    source.write("iarnet.yaml", described(server(command=greeting("two")))).commit()
+    source.write("iarnet.yaml", render_manifest(server(command=greeting("two")))).commit()
     running.ok("deploy", "alone")
-    with load(port) as users:
-        until(lambda: users.answers.get("two", 0) > 0, "it still hears from the node")
+    with generate_load(port) as users:
+        until(lambda: users.answers.get("two", 0) > 0, "the new Envoy receives updates")
 
 
-def test_what_users_ask_shows_in_the_status(running: NodeProcess, repositories: Path) -> None:
+def test_status_and_metrics_show_traffic(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "seen", server(command=greeting("ok")))
     running.ok("deploy", source.url, "--name", "seen")
 
@@ -198,13 +202,13 @@ def test_what_users_ask_shows_in_the_status(running: NodeProcess, repositories: 
         found: dict[str, Any] = running.api("GET", "/application/apps/seen").json()["metrics"]
         return found
 
-    assert metrics()["responseTime"] is None, "nobody has asked yet"
-    with load(published(running, "seen")) as users:
+    assert metrics()["responseTime"] is None, "no traffic yet"
+    with generate_load(published_port(running, "seen")) as users:
         found = until(lambda: metrics()["requestsPerSecond"] and metrics()["responseTime"] and metrics(), "it shows")
         assert "/s " in running.ok("status", "seen").out
     assert found["requestsPerSecond"] > 0
     assert found["responseTime"] > 0
     assert found["errorRate"] == 0
     assert users.failures == []
-    counted = 'iarnet_requests_total{app="seen",component="web",code_class="2xx"}'
-    assert f"{counted} {users.count}" in running.api("GET", "/metrics").text.splitlines()
+    counted = 'iarnet_requests_total{app="seen",code_class="2xx",component="web"}'
+    assert f"{counted} {users.count}.0" in running.api("GET", "/metrics").text.splitlines()

@@ -1,4 +1,4 @@
-"""Traffic that never drops on an engine elsewhere: Envoy is there, and only the engine's own API leads to it."""
+"""The gateway on a remote engine, reached only through that engine's API."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -6,71 +6,74 @@ from pathlib import Path
 import docker
 import pytest
 
-from tests.contract.docker_engine import swept
-from tests.e2e.busybox import application, described, server
-from tests.e2e.elsewhere import line
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e.busybox import application, render_manifest, server
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.load import load
-from tests.e2e.test_gateway import containers, greeting, published
-from tests.e2e.test_remote_provider import Box, listed, store_key
-from tests.integration.remote_engine import Authority, mutual_tls
+from tests.e2e.load import generate_load
+from tests.e2e.test_gateway import containers, greeting, published_port
+from tests.e2e.test_remote_provider import TlsEngine, list_providers, store_key
+from tests.e2e.threaded_relay import run_relay
+from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 
 @pytest.fixture
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
 @pytest.fixture
-def afar(tmp_path: Path, docker_url: str) -> Iterator[tuple[NodeProcess, Box]]:
-    """A node without an engine of its own, and one behind TLS."""
+def remote_setup(tmp_path: Path, docker_url: str) -> Iterator[tuple[NodeProcess, TlsEngine]]:
+    """A node without a local engine, and a remote engine behind TLS."""
     (tmp_path / "served").mkdir()
-    authority, made = Authority(), NodeProcess(tmp_path / "node", "none")
-    with line(docker_url, mutual_tls(authority, tmp_path / "served")) as wire, swept(docker_url, made.name):
-        box = Box(tmp_path, wire, authority)
+    authority, made = CertificateAuthority(), NodeProcess(tmp_path / "node", "none")
+    with (
+        run_relay(docker_url, mutual_tls(authority, tmp_path / "served")) as wire,
+        sweeping_client(docker_url, made.name),
+    ):
+        box = TlsEngine(tmp_path, wire, authority)
         try:
             made.up()
             store_key(made, box)
             assert box.add(made, "far").code == 0
             yield made, box
         finally:
-            made.end()
+            made.cleanup()
 
 
-def test_a_new_revision_and_a_new_node_lose_no_request_there(
-    afar: tuple[NodeProcess, Box], repositories: Path, engine: docker.APIClient
+def test_remote_gateway_loses_no_request_on_deploy_or_node_restart(
+    remote_setup: tuple[NodeProcess, TlsEngine], repositories: Path, engine: docker.APIClient
 ) -> None:
-    node, box = afar
-    assert listed(node)["far"]["info"]["capabilities"]["gateway"]
+    node, box = remote_setup
+    assert list_providers(node)["far"]["info"]["capabilities"]["gateway"]
     source = application(repositories / "overseas", server(command=greeting("one")))
     node.ok("deploy", source.url, "--name", "overseas")
-    port = published(node, "overseas")
-    leading = gateway(engine, node)
-    with load(port) as users:
-        until(lambda: users.count > 20, "users come")
-        source.write("iarnet.yaml", described(server(command=greeting("two", late=2)))).commit()
+    port = published_port(node, "overseas")
+    first_gateway = gateway(engine, node)
+    with generate_load(port) as users:
+        until(lambda: users.count > 20, "requests succeed")
+        source.write("iarnet.yaml", render_manifest(server(command=greeting("two", late=2)))).commit()
         node.ok("deploy", "overseas")
-        until(lambda: users.answers.get("two", 0) > 20, "users see the new one")
+        until(lambda: users.answers.get("two", 0) > 20, "the new revision responds")
         node.kill()
         seen = users.count
-        until(lambda: users.count > seen + 50, "users go on without the node")
+        until(lambda: users.count > seen + 50, "requests keep succeeding without the node")
         node.up()
         seen = users.count
-        until(lambda: users.count > seen + 50, "users go on with the next node")
+        until(lambda: users.count > seen + 50, "requests keep succeeding with the next node")
         box.wire.cut()
         seen = users.count
-        until(lambda: users.count > seen + 50, "users go on while the engine is out of reach")
-        box.wire.mend()
-        source.write("iarnet.yaml", described(server(command=greeting("three")))).commit()
-        until(lambda: listed(node)["far"]["status"] == "active", "it is there again")
+        until(lambda: users.count > seen + 50, "requests keep succeeding while the engine is out of reach")
+        box.wire.restore()
+        source.write("iarnet.yaml", render_manifest(server(command=greeting("three")))).commit()
+        until(lambda: list_providers(node)["far"]["status"] == "active", "it is there again")
         node.ok("deploy", "overseas")
-        until(lambda: users.answers.get("three", 0) > 20, "the next node leads it")
+        until(lambda: users.answers.get("three", 0) > 20, "the new node updates the gateway")
     assert users.failures == []
-    assert gateway(engine, node) == leading, "it was the same all the time"
-    counted = 'iarnet_requests_total{app="overseas",component="web",code_class="2xx"}'
+    assert gateway(engine, node) == first_gateway, "it was the same all the time"
+    counted = 'iarnet_requests_total{app="overseas",code_class="2xx",component="web"}'
     assert counted in node.api("GET", "/metrics").text
     node.ok("delete", "overseas", "--yes")
     assert containers(engine, "overseas") == {}

@@ -1,4 +1,4 @@
-"""The gateway is turned on and off under an application that runs, which is deployed after each."""
+"""Enable and disable the gateway while an application runs."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -7,11 +7,11 @@ import docker
 import httpx
 import pytest
 
-from tests.contract.docker_engine import said, swept
-from tests.e2e.busybox import application, described, server, worker
-from tests.e2e.engine import at
-from tests.e2e.harness import NodeProcess, node, until
-from tests.e2e.test_gateway import greeting, published
+from tests.contract.docker_engine import exec_output, sweeping_client
+from tests.e2e.busybox import application, render_manifest, server, worker
+from tests.e2e.engine import find_container
+from tests.e2e.harness import NodeProcess, run_node, until
+from tests.e2e.test_gateway import greeting, published_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -20,14 +20,14 @@ SWITCH = "IARNET_GATEWAY__ENABLED"
 
 @pytest.fixture
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
 @pytest.fixture
 def switched(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
     """A node without a gateway."""
-    with node(tmp_path / "node", docker_url, **{SWITCH: "false"}) as made:
+    with run_node(tmp_path / "node", docker_url, **{SWITCH: "false"}) as made:
         yield made
 
 
@@ -43,66 +43,68 @@ def has_gateway(node: NodeProcess) -> bool:
     return bool(local["status"] == "active" and local["info"]["capabilities"]["gateway"])
 
 
-class Turned:
-    """An application of a server and of who asks it."""
+class ClientServerApp:
+    """An application with a server and a client."""
 
     def __init__(self, node: NodeProcess, engine: docker.APIClient, repositories: Path) -> None:
         self._node = node
         self._engine = engine
         self._source = application(repositories / "turned", *self._components(greeting("one")))
         node.ok("deploy", self._source.url, "--name", "turned")
-        self.port = published(node, "turned")
+        self.port = published_port(node, "turned")
 
     def deploy(self, word: str) -> str:
-        """A new revision; what its plan says."""
+        """Deploy a new revision and return its plan."""
         self._write(greeting(word))
         said = self._node.ok("plan", "turned").out
         self._node.ok("deploy", "turned")
         return said
 
     def fail(self) -> None:
-        """A revision that does not come up; all that ran goes on as it is."""
+        """Deploy a failing revision and check that nothing was replaced."""
         before = self._node.containers("turned")
         self._write("sh -c 'exit 3'")
         assert self._node.cli("deploy", "turned", "--on-failure", "rollback").code != 0
         assert self._node.containers("turned") == before
 
     @property
-    def answer(self) -> str:
-        """What users are told."""
+    def public_response(self) -> str:
+        """The response at the published port."""
         return httpx.get(f"http://127.0.0.1:{self.port}/", timeout=10).text.strip()
 
     @property
-    def heard(self) -> str:
-        """What its neighbour is told."""
+    def internal_response(self) -> str:
+        """The response that the other component gets."""
         (instance,) = (name for name in self._node.instances("turned") if "-ask-" in name)
         ask = ("wget", "-q", "-O", "-", "http://web:8080/")
-        return said(self._engine, at(self._engine, instance), *ask).strip()
+        return exec_output(self._engine, find_container(self._engine, instance), *ask).strip()
 
     @property
     def is_published_by_itself(self) -> bool:
         return bool(self._engine.containers(filters={"publish": f"{self.port}/tcp"}))
 
     def _write(self, command: str) -> None:
-        self._source.write("iarnet.yaml", described(*self._components(command))).commit()
+        self._source.write("iarnet.yaml", render_manifest(*self._components(command))).commit()
 
     def _components(self, command: str) -> tuple[tuple[str, str], ...]:
         return server(command=command), worker("ask", needs="[web]")
 
 
-def test_the_gateway_is_turned_on_and_off_under_what_runs(
+def test_gateway_can_be_enabled_and_disabled_while_running(
     switched: NodeProcess, engine: docker.APIClient, repositories: Path
 ) -> None:
-    app = Turned(switched, engine, repositories)
-    assert (app.answer, app.heard, app.is_published_by_itself) == ("one", "one", True)
+    app = ClientServerApp(switched, engine, repositories)
+    assert (app.public_response, app.internal_response, app.is_published_by_itself) == ("one", "one", True)
 
     switch(switched, on=True)
     switched.ok("deploy", "turned")
-    assert (app.answer, app.heard, app.is_published_by_itself) == ("one", "one", False), "the same revision, led to"
+    assert (app.public_response, app.internal_response, app.is_published_by_itself) == ("one", "one", False), (
+        "same revision, now through the gateway"
+    )
 
     switch(switched, on=False)
-    assert app.answer == "one", "what is led to is led to until it is deployed without"
+    assert app.public_response == "one", "the gateway serves until the next deployment"
     app.fail()
-    assert (app.answer, app.heard, app.is_published_by_itself) == ("one", "one", False)
-    assert f"host port {app.port} passes from the gateway to web itself" in app.deploy("two")
-    assert (app.answer, app.heard, app.is_published_by_itself) == ("two", "two", True)
+    assert (app.public_response, app.internal_response, app.is_published_by_itself) == ("one", "one", False)
+    assert f"host port {app.port} moves from the gateway to web" in app.deploy("two")
+    assert (app.public_response, app.internal_response, app.is_published_by_itself) == ("two", "two", True)

@@ -1,4 +1,4 @@
-"""What ends, hangs or disappears comes back, without anybody asking for it."""
+"""Instances that exit, hang or disappear are restored automatically."""
 
 import io
 import signal
@@ -13,9 +13,9 @@ import httpx
 import psutil
 import pytest
 
-from tests.contract.docker_engine import swept
-from tests.e2e.busybox import application, component, described, server, worker
-from tests.e2e.engine import at
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e.busybox import application, component, render_manifest, server, worker
+from tests.e2e.engine import find_container
 from tests.e2e.harness import NodeProcess, until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -23,31 +23,31 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
-def started(engine: docker.APIClient, name: str) -> str:
-    """When the container was started last; empty while it does not run."""
+def started_at(engine: docker.APIClient, name: str) -> str:
+    """Return the container's last start time, or "" if it is not running."""
     try:
-        id = at(engine, name)
+        id = find_container(engine, name)
         state = engine.inspect_container(id)["State"] if id else {"Running": False}
     except docker.errors.NotFound:
         return ""
     return str(state["StartedAt"]) if state["Running"] else ""
 
 
-def restarted(engine: docker.APIClient, name: str, before: str) -> Any:
-    return until(lambda: (now := started(engine, name)) != before and now, f"{name} is restarted")
+def wait_for_restart(engine: docker.APIClient, name: str, before: str) -> Any:
+    return until(lambda: (now := started_at(engine, name)) != before and now, f"{name} is restarted")
 
 
-def kinds(node: NodeProcess, app: str, kind: str) -> list[Any]:
+def events_of_kind(node: NodeProcess, app: str, kind: str) -> list[Any]:
     events = node.api("GET", f"/api/v1/apps/{app}/events").json()["events"]
     return [e for e in events if e["kind"] == kind]
 
 
-def folder(name: str) -> bytes:
-    """An empty one, as the engine takes it."""
+def directory_archive(name: str) -> bytes:
+    """Return a tar archive with one empty directory."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:
         entry = tarfile.TarInfo(name)
@@ -56,32 +56,30 @@ def folder(name: str) -> bytes:
     return packed.getvalue()
 
 
-def deployed(node: NodeProcess, folder: Path, app: str, *components: tuple[str, str]) -> dict[str, str]:
+def deploy(node: NodeProcess, folder: Path, app: str, *components: tuple[str, str]) -> dict[str, str]:
     source = application(folder / app, *components)
     node.ok("deploy", source.url, "--name", app)
     return node.instances(app)
 
 
-def test_what_is_killed_is_restarted_in_place(
+def test_restarts_killed_container_in_place(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    before = deployed(running, repositories, "killed", server())
+    before = deploy(running, repositories, "killed", server())
     name = "iarnet-killed-web-r1-0"
-    first = started(engine, name)
-    engine.kill(at(engine, name))
-    restarted(engine, name, first)
+    first = started_at(engine, name)
+    engine.kill(find_container(engine, name))
+    wait_for_restart(engine, name, first)
     assert running.instances("killed") == before, "the same container"
-    told = until(lambda: kinds(running, "killed", "instance.restarted"), "the story says so")
-    assert "137" in told[-1]["message"]
+    events = until(lambda: events_of_kind(running, "killed", "instance.restarted"), "the event is recorded")
+    assert "137" in events[-1]["message"]
     assert httpx.get(running.address("killed")).text == "ok\n"
 
 
-def test_a_container_that_is_gone_is_made_again_by_a_change(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
-    before = deployed(running, repositories, "gone", server(), worker("other"))
-    engine.remove_container(at(engine, "iarnet-gone-web-r1-0"), force=True)
-    until(lambda: started(engine, "iarnet-gone-web-r1-0"), "it is there again")
+def test_recreates_removed_container(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+    before = deploy(running, repositories, "gone", server(), worker("other"))
+    engine.remove_container(find_container(engine, "iarnet-gone-web-r1-0"), force=True)
+    until(lambda: started_at(engine, "iarnet-gone-web-r1-0"), "it is there again")
     until(lambda: running.api("GET", "/api/v1/apps/gone").json()["status"] == "running", "the change has ended")
     after = running.instances("gone")
     assert after.keys() == before.keys()
@@ -92,159 +90,153 @@ def test_a_container_that_is_gone_is_made_again_by_a_change(
     assert httpx.get(running.address("gone")).text == "ok\n"
 
 
-def test_healing_brings_back_what_ran_and_nothing_newer(
+def test_healing_does_not_deploy_newer_commit(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     source = application(repositories / "older", server())
     running.ok("deploy", source.url, "--name", "older")
     source.replace("iarnet.yaml", "echo ok", "echo newer").commit()
     running.ok("import", source.url, "--name", "older")
-    engine.remove_container(at(engine, "iarnet-older-web-r1-0"), force=True)
-    until(lambda: started(engine, "iarnet-older-web-r1-0"), "revision 1 is there again")
+    engine.remove_container(find_container(engine, "iarnet-older-web-r1-0"), force=True)
+    until(lambda: started_at(engine, "iarnet-older-web-r1-0"), "revision 1 is there again")
     until(lambda: running.api("GET", "/api/v1/apps/older").json()["status"] == "running", "the change has ended")
     assert httpx.get(running.address("older")).text == "ok\n"
 
 
 @pytest.mark.parametrize("how", ["stopped", "failing"])
-def test_what_hangs_is_restarted(
+def test_restarts_unresponsive_instance(
     running: NodeProcess, repositories: Path, engine: docker.APIClient, how: str
 ) -> None:
     app = f"hang-{how}"
-    # It is not yet known to be well when it begins to hang: until the end of its `start_period` it may be starting.
+    # Failures count only after `start_period`, because the instance has not yet been seen healthy.
     health = "{path: /index.html, interval: 1s, timeout: 1s, start_period: 5s}"
-    before = deployed(running, repositories, app, server(health=health))
+    before = deploy(running, repositories, app, server(health=health))
     name = f"iarnet-{app}-web-r1-0"
-    first = started(engine, name)
+    first = started_at(engine, name)
     until(lambda: httpx.get(running.address(app)).is_success, "it answers")
     if how == "stopped":
-        first_process = psutil.Process(engine.inspect_container(at(engine, name))["State"]["Pid"])
+        first_process = psutil.Process(engine.inspect_container(find_container(engine, name))["State"]["Pid"])
         for process in (first_process, *first_process.children(recursive=True)):
             process.send_signal(signal.SIGSTOP)
     else:
-        engine.exec_start(engine.exec_create(at(engine, name), ["rm", "/tmp/pages/index.html"])["Id"])
-    restarted(engine, name, first)
+        engine.exec_start(engine.exec_create(find_container(engine, name), ["rm", "/tmp/pages/index.html"])["Id"])
+    wait_for_restart(engine, name, first)
     assert running.instances(app) == before
-    told = until(lambda: kinds(running, app, "instance.restarted"), "the story says so")
-    assert "stopped answering" in told[-1]["message"]
-    until(lambda: httpx.get(running.address(app)).text == "ok\n", "users are led to it again")
+    events = until(lambda: events_of_kind(running, app, "instance.restarted"), "the event is recorded")
+    assert "health check failed" in events[-1]["message"]
+    until(lambda: httpx.get(running.address(app)).text == "ok\n", "it receives traffic again")
     journal = (running.data / "gateway" / "health.log").read_text().splitlines()
     assert [line for line in journal if f'"{app}/web/' in line and "eject_unhealthy" in line], "the gateway found it"
 
 
-def test_a_crash_loop_is_said_and_ends_with_its_cause(
+def test_crash_loop_degrades_application_and_recovers(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """Comes up well, and then dies whenever it is started again before there is a certain folder."""
+    """The component starts once, then exits on every restart until a directory exists."""
     dies_later = "sh -c 'test -e /tmp/once -a ! -e /tmp/cured && exit 3; touch /tmp/once; exec sleep 1000000'"
-    deployed(running, repositories, "loop", worker("poor", dies_later), server())
-    engine.kill(at(engine, "iarnet-loop-poor-r1-0"))
-    until(lambda: kinds(running, "loop", "instance.crash-loop"), "it is said")
+    deploy(running, repositories, "loop", worker("poor", dies_later), server())
+    engine.kill(find_container(engine, "iarnet-loop-poor-r1-0"))
+    until(lambda: events_of_kind(running, "loop", "instance.crash-loop"), "the event is recorded")
     state = running.api("GET", "/api/v1/apps/loop").json()
     assert state["status"] == "degraded"
-    tries = len(kinds(running, "loop", "instance.restarted")) + len(kinds(running, "loop", "instance.restart-failed"))
+    tries = len(events_of_kind(running, "loop", "instance.restarted")) + len(
+        events_of_kind(running, "loop", "instance.restart-failed")
+    )
     assert tries == 5, "the budget"
-    assert len(kinds(running, "loop", "instance.crash-loop")) == 1
-    assert not started(engine, "iarnet-loop-poor-r1-0")
+    assert len(events_of_kind(running, "loop", "instance.crash-loop")) == 1
+    assert not started_at(engine, "iarnet-loop-poor-r1-0")
     assert httpx.get(running.address("loop")).text == "ok\n", "the others go on"
 
-    engine.put_archive(at(engine, "iarnet-loop-poor-r1-0"), "/tmp", folder("cured"))
-    until(lambda: started(engine, "iarnet-loop-poor-r1-0"), "it comes back by itself")
+    engine.put_archive(find_container(engine, "iarnet-loop-poor-r1-0"), "/tmp", directory_archive("cured"))
+    until(lambda: started_at(engine, "iarnet-loop-poor-r1-0"), "it comes back by itself")
 
     running.ok("stop", "loop")
     running.ok("start", "loop")
-    assert started(engine, "iarnet-loop-poor-r1-0"), "a change is another chance, here with a new container"
+    assert started_at(engine, "iarnet-loop-poor-r1-0"), "a change is another chance, here with a new container"
     assert running.api("GET", "/api/v1/apps/loop").json()["status"] == "running"
 
 
-def test_a_change_that_waits_does_not_stop_the_healing_of_others(
+def test_pending_change_does_not_block_healing(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     source = application(repositories / "waits", server(), worker("other"))
     running.ok("deploy", source.url, "--name", "waits")
     never = component("slow", "sleep 1000000", kind="web", ports="[9000]", health="{type: tcp, start_period: 10m}")
-    source.write("iarnet.yaml", described(server(), worker("other"), never)).commit()
+    source.write("iarnet.yaml", render_manifest(server(), worker("other"), never)).commit()
     running.ok("deploy", "waits", "--detach")
-    until(lambda: started(engine, "iarnet-waits-slow-r2-0"), "the new component starts")
+    until(lambda: started_at(engine, "iarnet-waits-slow-r2-0"), "the new component starts")
 
-    first = started(engine, "iarnet-waits-other-r1-0")
-    engine.kill(at(engine, "iarnet-waits-other-r1-0"))
-    restarted(engine, "iarnet-waits-other-r1-0", first)
+    first = started_at(engine, "iarnet-waits-other-r1-0")
+    engine.kill(find_container(engine, "iarnet-waits-other-r1-0"))
+    wait_for_restart(engine, "iarnet-waits-other-r1-0", first)
     change = running.api("GET", "/api/v1/apps/waits").json()["deployment"]
     assert change["status"] == "running", "the change still waits"
     running.ok("cancel", "waits")
-    until(lambda: running.api("GET", "/api/v1/apps/waits").json()["status"] == "running", "it is undone")
+    until(lambda: running.api("GET", "/api/v1/apps/waits").json()["status"] == "running", "it is rolled back")
     assert sorted(running.instances("waits")) == ["iarnet-waits-other-r1-0", "iarnet-waits-web-r1-0"]
 
 
-def test_what_ended_while_the_node_was_down_is_mended_afterwards(
+def test_heals_failures_that_happened_while_node_was_down(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    before = deployed(running, repositories, "down", server(), worker("gone"), worker("well"))
-    well = started(engine, "iarnet-down-well-r1-0")
+    before = deploy(running, repositories, "down", server(), worker("gone"), worker("well"))
+    well = started_at(engine, "iarnet-down-well-r1-0")
     running.kill()
-    engine.kill(at(engine, "iarnet-down-web-r1-0"))
-    engine.remove_container(at(engine, "iarnet-down-gone-r1-0"), force=True)
+    engine.kill(find_container(engine, "iarnet-down-web-r1-0"))
+    engine.remove_container(find_container(engine, "iarnet-down-gone-r1-0"), force=True)
     running.up()
-    until(lambda: started(engine, "iarnet-down-web-r1-0"), "it is restarted")
-    until(lambda: started(engine, "iarnet-down-gone-r1-0"), "it is made again")
+    until(lambda: started_at(engine, "iarnet-down-web-r1-0"), "it is restarted")
+    until(lambda: started_at(engine, "iarnet-down-gone-r1-0"), "it is recreated")
     until(lambda: running.api("GET", "/api/v1/apps/down").json()["status"] == "running", "the change has ended")
     assert running.instances("down").keys() == before.keys()
     assert running.instances("down")["iarnet-down-web-r1-0"] == before["iarnet-down-web-r1-0"]
-    assert started(engine, "iarnet-down-well-r1-0") == well
+    assert started_at(engine, "iarnet-down-well-r1-0") == well
     assert httpx.get(running.address("down")).text == "ok\n"
 
 
-def test_a_job_that_has_done_its_work_stays_done(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
+def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     job = component("migrate", "sh -c 'echo done'", kind="job", health="none")
-    deployed(running, repositories, "jobs", job, worker("after", needs="[migrate]"))
-    ended = engine.inspect_container(at(engine, "iarnet-jobs-migrate-r1-0"))["State"]
+    deploy(running, repositories, "jobs", job, worker("after", needs="[migrate]"))
+    ended = engine.inspect_container(find_container(engine, "iarnet-jobs-migrate-r1-0"))["State"]
     assert (ended["Running"], ended["ExitCode"]) == (False, 0)
-    first = started(engine, "iarnet-jobs-after-r1-0")
-    engine.kill(at(engine, "iarnet-jobs-after-r1-0"))
-    restarted(engine, "iarnet-jobs-after-r1-0", first)
-    assert engine.inspect_container(at(engine, "iarnet-jobs-migrate-r1-0"))["State"] == ended
+    first = started_at(engine, "iarnet-jobs-after-r1-0")
+    engine.kill(find_container(engine, "iarnet-jobs-after-r1-0"))
+    wait_for_restart(engine, "iarnet-jobs-after-r1-0", first)
+    assert engine.inspect_container(find_container(engine, "iarnet-jobs-migrate-r1-0"))["State"] == ended
     assert running.api("GET", "/api/v1/apps/jobs").json()["status"] == "running"
 
 
-def test_a_job_that_was_cleared_away_stays_done(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
-    """As `docker system prune` does with all that has ended."""
+def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+    """`docker system prune` removes exited containers."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
-    before = deployed(running, repositories, "pruned", job, worker("after", needs="[seed]"))
-    engine.remove_container(at(engine, "iarnet-pruned-seed-r1-0"))
+    before = deploy(running, repositories, "pruned", job, worker("after", needs="[seed]"))
+    engine.remove_container(find_container(engine, "iarnet-pruned-seed-r1-0"))
     assert running.cli("--json", "reconcile").json["providers"][0]["findings"] == []
     running.ok("deploy", "pruned")
-    assert at(engine, "iarnet-pruned-seed-r1-0") == ""
+    assert find_container(engine, "iarnet-pruned-seed-r1-0") == ""
     assert running.instances("pruned") == before
 
 
-def test_a_restart_by_hand_keeps_the_container(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
-    before = deployed(running, repositories, "cared", server(), worker("other"))
-    web, other = started(engine, "iarnet-cared-web-r1-0"), started(engine, "iarnet-cared-other-r1-0")
+def test_manual_restart_keeps_container(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+    before = deploy(running, repositories, "cared", server(), worker("other"))
+    web, other = started_at(engine, "iarnet-cared-web-r1-0"), started_at(engine, "iarnet-cared-other-r1-0")
     running.ok("restart", "cared", "web")
-    restarted(engine, "iarnet-cared-web-r1-0", web)
-    assert started(engine, "iarnet-cared-other-r1-0") == other
-    until(lambda: len(kinds(running, "cared", "instance.restarted")) == 1, "the story says so")
+    wait_for_restart(engine, "iarnet-cared-web-r1-0", web)
+    assert started_at(engine, "iarnet-cared-other-r1-0") == other
+    until(lambda: len(events_of_kind(running, "cared", "instance.restarted")) == 1, "the event is recorded")
 
     running.ok("restart", "cared")
-    restarted(engine, "iarnet-cared-other-r1-0", other)
-    until(lambda: len(kinds(running, "cared", "instance.restarted")) == 3, "both were restarted, each once")
+    wait_for_restart(engine, "iarnet-cared-other-r1-0", other)
+    until(lambda: len(events_of_kind(running, "cared", "instance.restarted")) == 3, "both were restarted, each once")
     assert running.instances("cared") == before
     assert running.cli("restart", "cared", "nothing").code == 4
 
 
-def test_one_replica_is_restarted_after_the_other(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
-    deployed(running, repositories, "rows", server(replicas="3"))
+def test_restarts_replicas_one_at_a_time(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+    deploy(running, repositories, "rows", server(replicas="3"))
     names = [f"iarnet-rows-web-r1-{replica}" for replica in range(3)]
     running.ok("restart", "rows")
-    until(lambda: len(kinds(running, "rows", "instance.restarted")) == 3, "all were restarted")
-    states = [engine.inspect_container(at(engine, name))["State"] for name in names]
+    until(lambda: len(events_of_kind(running, "rows", "instance.restarted")) == 3, "all were restarted")
+    states = [engine.inspect_container(find_container(engine, name))["State"] for name in names]
     absences = sorted((state["FinishedAt"], state["StartedAt"]) for state in states)
     assert all(back < gone for (_, back), (gone, _) in pairwise(absences)), absences

@@ -1,4 +1,4 @@
-"""What belongs to an application: who else can touch it, what it may take, and how long it lasts."""
+"""Isolation between applications and installations, and the lifetime of their data."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,7 +9,7 @@ import pytest
 
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, server, worker
-from tests.e2e.engine import left
+from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import InstalledNode, NodeProcess
 from tests.e2e.repository import repository
 
@@ -25,18 +25,16 @@ def engine(docker_url: str) -> Iterator[docker.APIClient]:
 
 def run_in(engine: docker.APIClient, container: str, *words: str) -> tuple[int, str]:
     made = engine.exec_create(container, list(words))["Id"]
-    said = engine.exec_start(made).decode()
-    return engine.exec_inspect(made)["ExitCode"], said
+    output = engine.exec_start(made).decode()
+    return engine.exec_inspect(made)["ExitCode"], output
 
 
-def only(node: NodeProcess, app: str, component: str) -> str:
+def single_container(node: NodeProcess, app: str, component: str) -> str:
     [container] = node.containers(app)[component]
     return container
 
 
-def test_an_app_whose_instances_would_have_the_names_of_another_s_does_not_touch_them(
-    running: NodeProcess, repositories: Path
-) -> None:
+def test_colliding_instance_names_are_rejected(running: NodeProcess, repositories: Path) -> None:
     """`web-api` of `x` and `api` of `x-web` are both `iarnet-x-web-api-r1-0`."""
     first, second = f"x{running.name}", f"x{running.name}-web"
     running.ok("deploy", application(repositories / "one", worker("web-api")).url, "--name", first)
@@ -50,56 +48,61 @@ def test_an_app_whose_instances_would_have_the_names_of_another_s_does_not_touch
     assert running.instances(first) == before
 
 
-def test_two_installations_share_an_engine_and_nothing_else(
+def test_installations_on_one_engine_are_independent(
     running: NodeProcess, repositories: Path, tmp_path: Path, docker_url: str
 ) -> None:
-    """As after a second clone, or a lost data directory: of the same node's name, with the same application."""
+    """Same node name and application, as after a second clone or a lost data directory."""
     app = f"twin-{running.name}"
     source = application(repositories / "twin", worker("web", volumes="{data: /data}"))
     running.ok("deploy", source.url, "--name", app)
-    first = only(running, app, "web")
+    first = single_container(running, app, "web")
     other = InstalledNode(tmp_path / "other", docker_url, name=running.name)
     try:
         other.up()
         other.ok("deploy", source.url, "--name", app)
-        second = only(other, app, "web")
+        second = single_container(other, app, "web")
         assert second != first
         assert running.containers(app) == {"web": {first}}
         other.ok("delete", app, "--yes", "--delete-data")
     finally:
-        other.end()
+        other.cleanup()
     assert running.containers(app) == {"web": {first}}
-    assert set(left(docker_url, app)) == {f"iarnet-{app}{what}" for what in ("", "-web-data", "-web-r1-0")}
+    assert set(list_engine_objects(docker_url, app)) == {
+        f"iarnet-{app}{what}" for what in ("", "-web-data", "-web-r1-0")
+    }
 
 
 def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     ours, theirs = f"ours-{running.name}", f"theirs-{running.name}"
     running.ok("deploy", application(repositories / "a", server(publish="false"), worker("peer")).url, "--name", ours)
     running.ok("deploy", application(repositories / "b", worker("spy")).url, "--name", theirs)
-    web, peer, spy = only(running, ours, "web"), only(running, ours, "peer"), only(running, theirs, "spy")
+    web, peer, spy = (
+        single_container(running, ours, "web"),
+        single_container(running, ours, "peer"),
+        single_container(running, theirs, "spy"),
+    )
     found = engine.inspect_container(web)
     [network] = found["NetworkSettings"]["Networks"].values()
     for host in (network["IPAddress"], "web", found["Name"].lstrip("/")):
         assert run_in(engine, peer, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] == 0, f"{host} is right"
-        # With each network that anybody makes, the engine takes its isolation out and puts it back (seen missing in
-        # 14 of 6,746 looks while networks came and went): one who gets through then must be refused the next time.
-        asked = (run_in(engine, spy, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] for _ in range(4))
-        assert any(code != 0 for code in asked), host
+        # Docker briefly lifts isolation whenever any network is created, so one success is tolerated.
+        exit_codes = (run_in(engine, spy, "sh", "-c", f"echo | nc -w 3 {host} 8080")[0] for _ in range(4))
+        assert any(code != 0 for code in exit_codes), host
 
 
-def test_what_leads_out_of_a_container_only_a_person_can_grant(
+def test_only_user_can_grant_dangerous_capabilities(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     app = f"greedy-{running.name}"
     source = application(repositories / "greedy", worker("web", capabilities="[CAP_SYS_ADMIN, net_raw, CHOWN, ALL]"))
     running.ok("deploy", source.url, "--name", app)
-    assert capabilities(engine, only(running, app, "web")) == {"CHOWN"}
+    assert capabilities(engine, single_container(running, app, "web")) == {"CHOWN"}
     [warning] = running.api("GET", f"/api/v1/apps/{app}/analysis").json()["warnings"]
     assert warning["code"] == "capability-withheld"
     assert all(name in warning["message"] for name in ("SYS_ADMIN", "NET_RAW", "ALL"))
     granted = running.ok("deploy", app, "--set", "web.capabilities=cap_net_raw")
     assert "web runs with NET_RAW" in granted.out
-    assert capabilities(engine, only(running, app, "web")) == {"NET_RAW"}
+    assert capabilities(engine, single_container(running, app, "web")) == {"NET_RAW"}
 
 
 def capabilities(engine: docker.APIClient, container: str) -> set[str]:
@@ -108,9 +111,7 @@ def capabilities(engine: docker.APIClient, container: str) -> set[str]:
     return {name.removeprefix("CAP_") for name in host["CapAdd"] or ()}
 
 
-def test_a_compose_file_does_not_get_at_the_host(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
+def test_compose_file_cannot_access_host(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"climber-{running.name}"
     compose = f"""
 services:
@@ -135,7 +136,7 @@ volumes:
   data: {{driver: local, driver_opts: {{type: none, o: bind, device: /}}}}
 """
     running.ok("deploy", repository(repositories / "climber", **{"compose.yaml": compose}).url, "--name", app)
-    found = engine.inspect_container(only(running, app, "web"))
+    found = engine.inspect_container(single_container(running, app, "web"))
     host = found["HostConfig"]
     assert (host["Privileged"], host["NetworkMode"], host["PidMode"], host["UsernsMode"]) == (
         False, f"iarnet-{app}.{running.owner}", "", ""
@@ -151,7 +152,7 @@ volumes:
     assert {"withheld", "no-effect", "capability-withheld"} <= codes
 
 
-def test_an_app_can_not_run_what_was_built_for_another(running: NodeProcess, repositories: Path) -> None:
+def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories: Path) -> None:
     app = f"thief-{running.name}"
     image = f"docker.io/iarnet/other-{running.name}:0123456789abcdef"
     source = application(repositories / "thief", worker("web", image=image))
@@ -163,40 +164,38 @@ def test_an_app_can_not_run_what_was_built_for_another(running: NodeProcess, rep
     source.write("Dockerfile", f"FROM {image}\n").commit()
     refused = running.cli("--json", "deploy", app)
     assert "BuildFailed" in refused.out + refused.err
-    assert "was built here for an application" in refused.out + refused.err
+    assert "locally built images are private" in refused.out + refused.err
 
 
-def test_a_repository_does_not_get_at_secrets_that_a_person_has_stored(
+def test_repository_cannot_read_user_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """Also when the application is called as the folder of those secrets is."""
+    """Even if the application has the name of the secrets' prefix."""
     app, stored = f"keys-{running.name}", "not-for-everybody"
     running.api("PUT", f"/api/v1/secrets/{app}/github", {"value": stored}).raise_for_status()
     wanted = f"{{A: github, B: {app}/github, C: ../{app}/github}}"
     source = application(repositories / "keys", worker("web", secrets=wanted))
     running.ok("deploy", source.url, "--name", app)
-    env = engine.inspect_container(only(running, app, "web"))["Config"]["Env"]
+    env = engine.inspect_container(single_container(running, app, "web"))["Config"]["Env"]
     assert [entry for entry in env if stored in entry] == []
     running.ok("delete", app, "--yes", "--delete-data")
     names = [name for name in running.ok("--json", "secrets", "ls").json["names"] if app in name]
-    assert names == [f"{app}/github"], "what was made for it is gone, what a person stored is there"
+    assert names == [f"{app}/github"], "generated secrets are deleted and the user's are kept"
 
 
-def test_going_back_to_an_older_commit_deploys_that_one(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
+def test_deploys_older_commit_by_ref(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"back-{running.name}"
     source = application(repositories / "back", worker("web", "sleep 1001"))
     first = source.commit("one")
     source.replace("iarnet.yaml", "sleep 1001", "sleep 1002").commit("two")
     running.ok("deploy", source.url, "--name", app, "--ref", first)
     running.ok("deploy", app, "--ref", "main")
-    assert engine.inspect_container(only(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1002"]
+    assert engine.inspect_container(single_container(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1002"]
     running.ok("deploy", app, "--ref", first)
-    assert engine.inspect_container(only(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1001"]
+    assert engine.inspect_container(single_container(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1001"]
 
 
-def test_another_folder_of_the_same_commit_is_another_application(running: NodeProcess, repositories: Path) -> None:
+def test_changing_subdir_changes_components(running: NodeProcess, repositories: Path) -> None:
     app = f"folder-{running.name}"
     source = application(repositories / "folders", worker("root"))
     for name in ("one", "two"):
@@ -216,35 +215,35 @@ def test_data_and_its_password_survive_a_deletion_together(
     )
     source = repository(repositories / "kept", **{"compose.yaml": compose})
     running.ok("deploy", source.url, "--name", app)
-    assert sql(engine, only(running, app, "db"), "create table t as select 42 as kept") == "SELECT 1"
+    assert sql(engine, single_container(running, app, "db"), "create table t as select 42 as kept") == "SELECT 1"
     running.ok("delete", app, "--yes")
     running.ok("deploy", source.url, "--name", app)
-    assert sql(engine, only(running, app, "db"), "select kept from t") == "42"
+    assert sql(engine, single_container(running, app, "db"), "select kept from t") == "42"
     running.ok("delete", app, "--yes", "--delete-data")
     running.ok("deploy", source.url, "--name", app)
-    assert "does not exist" in sql(engine, only(running, app, "db"), "select kept from t")
+    assert "does not exist" in sql(engine, single_container(running, app, "db"), "select kept from t")
 
 
 def sql(engine: docker.APIClient, container: str, statement: str) -> str:
-    """By the container's own address, where the password is asked for."""
+    """Run a statement through the container's network address, which requires the password."""
     connect = "postgresql://$POSTGRES_USER:$POSTGRES_PASSWORD@$(hostname -i)/$POSTGRES_DB"
     line = f'POSTGRES_USER=${{POSTGRES_USER:-postgres}}; psql -tA "{connect}" -c "{statement}"'
     return run_in(engine, container, "sh", "-c", line)[1].strip()
 
 
-def test_deleting_the_data_of_what_never_came_up_leaves_nothing(
+def test_deleting_failed_app_with_data_leaves_nothing(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
     app = f"stillborn-{running.name}"
     component = worker("web", "sh -c 'exit 3'", volumes="{data: /data}", secrets="{PASSWORD: web/password}")
     assert running.cli("deploy", application(repositories / "stillborn", component).url, "--name", app).code != 0
-    assert left(docker_url, app)
+    assert list_engine_objects(docker_url, app)
     running.ok("delete", app, "--yes", "--delete-data")
-    assert left(docker_url, app) == []
+    assert list_engine_objects(docker_url, app) == []
     assert [name for name in running.ok("--json", "secrets", "ls").json["names"] if app in name] == []
 
 
-def test_the_data_of_a_component_that_is_gone_goes_with_the_app(
+def test_volume_of_removed_component_is_deleted_with_app(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
     app = f"shrunk-{running.name}"
@@ -253,24 +252,22 @@ def test_the_data_of_a_component_that_is_gone_goes_with_the_app(
     running.ok("deploy", source.url, "--name", app)
     source.replace("iarnet.yaml", old[1], "").commit()
     running.ok("deploy", app)
-    assert f"iarnet-{app}-old-data" in left(docker_url, app), "it may be wanted again"
+    assert f"iarnet-{app}-old-data" in list_engine_objects(docker_url, app), "it may be wanted again"
     running.ok("delete", app, "--yes", "--delete-data")
-    assert left(docker_url, app) == []
+    assert list_engine_objects(docker_url, app) == []
 
 
-def test_going_back_to_a_revision_whose_image_is_gone_builds_it_again(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
+def test_rollback_rebuilds_missing_image(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"pruned-{running.name}"
     yaml = "components:\n  web:\n    dockerfile: Dockerfile\n    kind: worker\n    health: none\n"
     dockerfile = f"FROM {IMAGE}\nENV VERSION=1\nCMD sleep 1000000\n"
     source = repository(repositories / "pruned", **{"iarnet.yaml": yaml, "Dockerfile": dockerfile})
     running.ok("deploy", source.url, "--name", app)
-    old = engine.inspect_container(only(running, app, "web"))["Config"]["Image"]
+    old = engine.inspect_container(single_container(running, app, "web"))["Config"]["Image"]
     source.replace("Dockerfile", "VERSION=1", "VERSION=2").commit()
     running.ok("deploy", app)
     engine.remove_image(old, force=True)
     running.ok("rollback", app)
-    found = engine.inspect_container(only(running, app, "web"))["Config"]
+    found = engine.inspect_container(single_container(running, app, "web"))["Config"]
     assert found["Image"] == old
     assert "VERSION=1" in found["Env"]

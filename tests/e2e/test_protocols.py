@@ -1,4 +1,4 @@
-"""Every protocol with a real client and a real server, from outside and from a neighbour, while all are replaced."""
+"""Real clients and servers for every protocol, from outside and inside, while the servers are replaced."""
 
 import secrets
 import subprocess
@@ -13,12 +13,12 @@ from pathlib import Path
 import docker
 import pytest
 
-from activities.instances import _DRAIN_S
-from tests.contract.docker_engine import swept
-from tests.e2e.busybox import application, component, described, worker
-from tests.e2e.engine import at
+from activities.instances import _DRAIN_TIMEOUT_S
+from tests.contract.docker_engine import sweeping_client
+from tests.e2e.busybox import application, component, render_manifest, worker
+from tests.e2e.engine import find_container
 from tests.e2e.harness import NodeProcess, until
-from tests.e2e.protocols.image import HERE, image
+from tests.e2e.protocols.image import HERE, build_image
 from tests.e2e.protocols.server import TICK_S
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -36,12 +36,12 @@ STREAMS = {
     **{"web/http1": " over 1.1", "web/http2": " over 2", "web/websocket": "", "sockets/websocket": ""},
     **{"calls/calls": "", "lines/lines": ""},
 }
-"""What a client asks -> what it is told besides the word."""
+"""Client call -> suffix of the expected response."""
 
 DATAGRAMS = "packets/packets"
 
-LEAST = 0.5 * _DRAIN_S / TICK_S
-"""How often a stream is heard while it drains. A busy machine says it less often."""
+MIN_DRAINED_MESSAGES = 0.5 * _DRAIN_TIMEOUT_S / TICK_S
+"""Minimum number of messages of a draining stream; half the ideal, to allow for a busy machine."""
 
 CONNECTS = "{type: tcp, interval: 1s}"
 HEALTH = {
@@ -52,43 +52,43 @@ HEALTH = {
 
 @dataclass(frozen=True)
 class Client:
-    """`client.py`, by what it has printed so far."""
+    """The output of `client.py` so far."""
 
     printed: Callable[[], str]
 
-    def heard(self) -> dict[str, list[tuple[str, str]]]:
-        """What was asked -> `once`, `stream` or `long` and what came of it, in turn."""
+    def results(self) -> dict[str, list[tuple[str, str]]]:
+        """Return, for each client call, the kinds of call and their results in order."""
         found = defaultdict(list)
         for line in self.printed().splitlines(keepends=True):
             if line.endswith("\n"):  # else it is still being printed
-                name, length, said = line.rstrip().split(" ", 2)
-                found[name].append((length, said))
+                name, length, message = line.rstrip().split(" ", 2)
+                found[name].append((length, message))
         return found
 
-    def has_heard(self, word: str) -> bool:
-        heard = self.heard()
+    def has_received(self, word: str) -> bool:
+        received = self.results()
         streams = [
             (name, length, word + more) for name, more in STREAMS.items() for length in ("once", "stream", "long")
         ]
         datagrams = [(DATAGRAMS, length, word) for length in ("once", "long")]
-        return all((length, said) in heard[name] for name, length, said in (*streams, *datagrams))
+        return all((length, message) in received[name] for name, length, message in (*streams, *datagrams))
 
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "nobody") as client:
+    with sweeping_client(docker_url, "nobody") as client:
         yield client
 
 
 @pytest.fixture(scope="module")
-def picture(engine: docker.APIClient) -> Iterator[str]:
-    with image(engine, f"iarnet-tests/protocols:{secrets.token_hex(4)}") as tag:
+def protocol_image(engine: docker.APIClient) -> Iterator[str]:
+    with build_image(engine, f"iarnet-tests/protocols:{secrets.token_hex(4)}") as tag:
         yield tag
 
 
 @contextmanager
 def outside(node: NodeProcess, directory: Path) -> Iterator[Client]:
-    """On the host, at the published ports."""
+    """Run the client on the host, against the published ports."""
     addresses = (f"{name}=127.0.0.1:{node.address('protocols', name).rpartition(':')[2]}" for name in SERVERS)
     output = directory / "client.log"
     with output.open("wb") as log:
@@ -101,7 +101,7 @@ def outside(node: NodeProcess, directory: Path) -> Iterator[Client]:
 
 
 def components(image: str, word: str) -> list[tuple[str, str]]:
-    """A server for each, which says the word, and a neighbour that asks them by their names."""
+    """Return one server per protocol and a client component that calls them by name."""
 
     def server(name: str) -> tuple[str, str]:
         program, port, protocol = SERVERS[name]
@@ -123,33 +123,35 @@ def components(image: str, word: str) -> list[tuple[str, str]]:
 
 
 def test_no_protocol_loses_a_request_when_its_server_is_replaced(
-    picture: str, running: NodeProcess, repositories: Path, engine: docker.APIClient, tmp_path: Path
+    protocol_image: str, running: NodeProcess, repositories: Path, engine: docker.APIClient, tmp_path: Path
 ) -> None:
-    source = application(repositories / "protocols", *components(picture, "one"))
+    source = application(repositories / "protocols", *components(protocol_image, "one"))
     running.ok("deploy", source.url, "--name", "protocols")
-    (asking,) = (name for name in running.instances("protocols") if "-asks-" in name)
+    (client_name,) = (name for name in running.instances("protocols") if "-asks-" in name)
     with outside(running, tmp_path) as user:
-        clients = (Client(lambda: engine.logs(at(engine, asking)).decode()), user)
+        clients = (Client(lambda: engine.logs(find_container(engine, client_name)).decode()), user)
         for client in clients:
-            until(partial(client.has_heard, "one"), "all is heard of the first")
-        source.write("iarnet.yaml", described(*components(picture, "two"))).commit()
+            until(partial(client.has_received, "one"), "every protocol reaches revision 1")
+        source.write("iarnet.yaml", render_manifest(*components(protocol_image, "two"))).commit()
         running.ok("deploy", "protocols")
         for client in clients:
-            until(partial(client.has_heard, "two"), "all is heard of the second")
-    assert asking in running.instances("protocols"), "only what changed is replaced"
+            until(partial(client.has_received, "two"), "every protocol reaches revision 2")
+    assert client_name in running.instances("protocols"), "only what changed is replaced"
     for client in clients:
-        heard = client.heard()
-        assert [(name, said) for name, told in heard.items() for _, said in told if "FAILED" in said] == []
-        assert {said for _, said in heard[DATAGRAMS]} == {"one", "two"}, "also those of one socket"
+        received = client.results()
+        assert [
+            (name, message) for name, results in received.items() for _, message in results if "FAILED" in message
+        ] == []
+        assert {message for _, message in received[DATAGRAMS]} == {"one", "two"}, "also those of one socket"
         for name, more in STREAMS.items():
-            drained = while_draining(heard[name], f"two{more}")
+            drained = while_draining(received[name], f"two{more}")
             assert set(drained) == {f"one{more}"}, f"{name} stays with who has begun it"
-            assert len(drained) > LEAST, f"{name} ends no sooner than it must"
+            assert len(drained) > MIN_DRAINED_MESSAGES, f"{name} ends no sooner than it must"
     running.ok("delete", "protocols", "--yes")
 
 
-def while_draining(told: list[tuple[str, str]], newer: str) -> list[str]:
-    """What a long stream says from when another instance answers until it is ended."""
-    replaced = told.index(("once", newer))
-    ended = next(n for n, (_, said) in enumerate(told) if said.startswith("ENDED"))
-    return [said for length, said in told[replaced:ended] if length == "long"]
+def while_draining(results: list[tuple[str, str]], newer: str) -> list[str]:
+    """Return the messages of a long stream between the switch to the new instance and the stream's end."""
+    replaced = results.index(("once", newer))
+    ended = next(n for n, (_, message) in enumerate(results) if message.startswith("ENDED"))
+    return [message for length, message in results[replaced:ended] if length == "long"]

@@ -1,4 +1,4 @@
-"""What is on an engine and should not be goes, what should be and is not comes back, and nobody else is touched."""
+"""Reconciliation removes orphans, recreates missing objects and leaves foreign ones alone."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,42 +8,42 @@ import docker
 import httpx
 import pytest
 
-from tests.contract.docker_engine import IMAGE, swept
+from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import application, server, worker
-from tests.e2e.cut_engine import Way, way_to
-from tests.e2e.engine import at, left
-from tests.e2e.harness import NodeProcess, node, until
+from tests.e2e.engine import find_container, list_engine_objects
+from tests.e2e.harness import NodeProcess, run_node, until
+from tests.e2e.socket_proxy import SocketProxy, proxy_docker_socket
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 
 @pytest.fixture(scope="module")
 def engine(docker_url: str) -> Iterator[docker.APIClient]:
-    with swept(docker_url, "a stranger") as client:
+    with sweeping_client(docker_url, "a stranger") as client:
         yield client
 
 
 @pytest.fixture(scope="module")
-def way(docker_url: str) -> Iterator[Way]:
-    with way_to(docker_url) as made:
+def proxy(docker_url: str) -> Iterator[SocketProxy]:
+    with proxy_docker_socket(docker_url) as made:
         yield made
 
 
 @pytest.fixture(scope="module")
-def running(tmp_path_factory: pytest.TempPathFactory, way: Way) -> Iterator[NodeProcess]:
-    """A node whose engine can be taken from it."""
-    with node(tmp_path_factory.mktemp("node"), way.url) as made:
+def running(tmp_path_factory: pytest.TempPathFactory, proxy: SocketProxy) -> Iterator[NodeProcess]:
+    """A node whose engine can be disconnected."""
+    with run_node(tmp_path_factory.mktemp("node"), proxy.url) as made:
         yield made
-        way.cut()  # also where a test has left it cut
-        way.restore()
+        proxy.cut()  # also where a test has left it cut
+        proxy.restore()
 
 
-class Hand:
-    """Makes things on the engine, past the node; those of strangers are gone at the end."""
+class EngineObjects:
+    """Creates objects on the engine directly. Foreign containers are removed after the test."""
 
     def __init__(self, engine: docker.APIClient, owner: str) -> None:
         self.engine, self.owner = engine, owner
-        self.strangers: list[str] = []
+        self.foreign: list[str] = []
 
     def instance(self, app: str, component: str, *, called: str = "") -> str:
         name = f"iarnet-{app}-{component}-r1-0"
@@ -51,22 +51,22 @@ class Hand:
         numbers = {"revision": "1", "replica": "0", "epoch": "1", "ports": ""}
         return self._run(called or f"{name}.{self.owner}", {f"iarnet.{k}": v for k, v in (labels | numbers).items()})
 
-    def stranger(self, called: str, network: str = "none", **labels: str) -> str:
+    def foreign_container(self, called: str, network: str = "none", **labels: str) -> str:
         made = self._run(called, {f"iarnet.{key}": value for key, value in labels.items()}, network)
-        self.strangers.append(made)
+        self.foreign.append(made)
         return made
 
     def network(self, app: str) -> str:
-        made = self.engine.create_network(f"iarnet-{app}.{self.owner}", "bridge", labels=self._mine(app))
+        made = self.engine.create_network(f"iarnet-{app}.{self.owner}", "bridge", labels=self._owner_labels(app))
         return str(made["Id"])
 
     def volume(self, app: str, component: str) -> str:
         name = f"iarnet-{app}-{component}-data.{self.owner}"
-        labels = self._mine(app) | {"iarnet.component": component}
+        labels = self._owner_labels(app) | {"iarnet.component": component}
         return str(self.engine.create_volume(name, labels=labels)["Name"])
 
-    def mine(self) -> list[str]:
-        """The names of all that is ours and not of an app that runs."""
+    def list_owned(self) -> list[str]:
+        """Return the IDs of all objects with this node's owner label."""
         label = {"label": f"iarnet.owner={self.owner}"}
         found = [
             *self.engine.containers(all=True, filters=label),
@@ -78,7 +78,7 @@ class Hand:
     def runs(self, id: str) -> bool:
         return bool(self.engine.inspect_container(id)["State"]["Running"])
 
-    def _mine(self, app: str) -> dict[str, str]:
+    def _owner_labels(self, app: str) -> dict[str, str]:
         return {"iarnet.owner": self.owner, "iarnet.app": app}
 
     def _run(self, name: str, labels: dict[str, str], network: str = "none") -> str:
@@ -89,15 +89,15 @@ class Hand:
 
 
 @pytest.fixture
-def hand(running: NodeProcess, engine: docker.APIClient) -> Iterator[Hand]:
-    made = Hand(engine, running.owner)
+def objects(running: NodeProcess, engine: docker.APIClient) -> Iterator[EngineObjects]:
+    made = EngineObjects(engine, running.owner)
     yield made
-    for id in made.strangers:
+    for id in made.foreign:
         engine.remove_container(id, force=True)
 
 
-def reconciled(node: NodeProcess, *words: str, code: int = 0) -> list[dict[str, Any]]:
-    """What `iarnet reconcile` says of the engine."""
+def reconcile(node: NodeProcess, *words: str, code: int = 0) -> list[dict[str, Any]]:
+    """Run `iarnet reconcile` and return the findings."""
     done = node.cli("--json", "reconcile", *words)
     assert done.code == code, done.out + done.err
     [report] = done.json["providers"]
@@ -105,8 +105,8 @@ def reconciled(node: NodeProcess, *words: str, code: int = 0) -> list[dict[str, 
     return found
 
 
-def looks_by_itself(node: NodeProcess) -> bool:
-    """As a node does when it starts, or when its engine is back."""
+def is_reconciling(node: NodeProcess) -> bool:
+    """Tell whether the node's automatic reconciliation is running."""
     told = node.temporal("workflow", "describe", "-w", "reconcile.local-docker", "-o", "json").json
     return bool(told["workflowExecutionInfo"]["status"] == "WORKFLOW_EXECUTION_STATUS_RUNNING")
 
@@ -116,80 +116,82 @@ def removals(node: NodeProcess, app: str) -> list[str]:
     return [event["message"] for event in events if event["kind"] == "reconcile.remove"]
 
 
-def test_after_a_kill_all_is_right_again_and_nobody_else_is_touched(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient, hand: Hand
+def test_restart_reconciles_engine_and_ignores_foreign_objects(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient, objects: EngineObjects
 ) -> None:
     source = application(repositories / "lasting", server(), worker("db", volumes="{data: /data}"))
     running.ok("deploy", source.url, "--name", "lasting")
-    assert reconciled(running) == []
+    assert reconcile(running) == []
     before = running.instances("lasting")
-    as_it_should_be = hand.mine()
+    as_it_should_be = objects.list_owned()
     lost = "iarnet-lasting-web-r1-0"
 
     running.kill()
-    engine.remove_container(at(engine, lost), force=True)
-    hand.instance("lasting", "web", called=f"second-{hand.owner}")  # of the name of what is lost
-    hand.instance("lasting", "left")
-    hand.instance("vanished", "web")
-    hand.network("vanished")
-    data = hand.volume("vanished", "db")
+    engine.remove_container(find_container(engine, lost), force=True)
+    objects.instance("lasting", "web", called=f"second-{objects.owner}")  # a duplicate of the lost instance
+    objects.instance("lasting", "left")
+    objects.instance("vanished", "web")
+    objects.network("vanished")
+    data = objects.volume("vanished", "db")
     strangers = [
-        hand.stranger(f"iarnet-lasting-api-r1-0.{hand.owner}"),
-        hand.stranger(f"iarnet-vanished-db-r1-0.{hand.owner}", owner="a stranger", name="iarnet-vanished-db-r1-0"),
+        objects.foreign_container(f"iarnet-lasting-api-r1-0.{objects.owner}"),
+        objects.foreign_container(
+            f"iarnet-vanished-db-r1-0.{objects.owner}", owner="a stranger", name="iarnet-vanished-db-r1-0"
+        ),
     ]
     running.up()
 
     def is_right() -> bool:
         again = running.instances("lasting").get(lost)
-        return again != before[lost] and set(hand.mine()) == {*as_it_should_be, again, data} - {before[lost]}
+        return again != before[lost] and set(objects.list_owned()) == {*as_it_should_be, again, data} - {before[lost]}
 
-    until(is_right, "what is lost is back, and what nobody wants is gone")
-    assert all(hand.runs(id) for id in strangers)
+    until(is_right, "the lost instance is back and the orphans are gone")
+    assert all(objects.runs(id) for id in strangers)
     until(lambda: running.api("GET", "/api/v1/apps/lasting").json()["status"] == "running", "the change has ended")
     until(lambda: httpx.get(running.address("lasting")).text == "ok\n", "it answers")
-    until(lambda: len(removals(running, "vanished")) == 2, "its story says so, of the instance and the network")
+    until(lambda: len(removals(running, "vanished")) == 2, "both removals are recorded")
 
-    [kept] = reconciled(running, "--dry-run", "--remove-volumes")
+    [kept] = reconcile(running, "--dry-run", "--remove-volumes")
     assert (kept["action"], kept["name"], kept["outcome"]) == ("remove", "db/data", "")
-    assert [f["action"] for f in reconciled(running)] == ["keep"]
-    assert running.cli("--json", "reconcile", "--remove-volumes").code == 3, "somebody has to be asked"
-    assert [f["outcome"] for f in reconciled(running, "--remove-volumes", "--yes")] == ["done"]
-    assert reconciled(running) == []
-    assert data not in hand.mine()
+    assert [f["action"] for f in reconcile(running)] == ["keep"]
+    assert running.cli("--json", "reconcile", "--remove-volumes").code == 3, "confirmation is required"
+    assert [f["outcome"] for f in reconcile(running, "--remove-volumes", "--yes")] == ["done"]
+    assert reconcile(running) == []
+    assert data not in objects.list_owned()
 
 
-def test_what_a_stranger_uses_is_left_and_said(running: NodeProcess, hand: Hand) -> None:
-    until(lambda: not looks_by_itself(running), "nobody but us looks")
-    network = hand.network("squatted")
-    stranger = hand.stranger(f"squatter-{hand.owner}", network=network)
-    [shown] = reconciled(running, "--dry-run")
-    assert (shown["kind"], shown["action"], shown["reason"]) == ("network", "remove", "squatted is gone")
-    [left] = reconciled(running, code=1)
+def test_network_in_foreign_use_is_kept_and_reported(running: NodeProcess, objects: EngineObjects) -> None:
+    until(lambda: not is_reconciling(running), "automatic reconciliation has ended")
+    network = objects.network("squatted")
+    stranger = objects.foreign_container(f"squatter-{objects.owner}", network=network)
+    [shown] = reconcile(running, "--dry-run")
+    assert (shown["kind"], shown["action"], shown["reason"]) == ("network", "remove", "squatted was deleted")
+    [left] = reconcile(running, code=1)
     assert left["outcome"] == "failed"
-    assert f"squatter-{hand.owner}" in left["problem"]
-    assert hand.runs(stranger)
-    hand.engine.remove_container(hand.strangers.pop(), force=True)
+    assert f"squatter-{objects.owner}" in left["problem"]
+    assert objects.runs(stranger)
+    objects.engine.remove_container(objects.foreign.pop(), force=True)
     assert "removed" not in running.ok("reconcile", "--dry-run").out
     done = running.ok("reconcile")
-    assert "squatted is gone" in done.out
-    assert network not in hand.mine()
-    assert "all is as it should be" in running.ok("reconcile").out
+    assert "squatted was deleted" in done.out
+    assert network not in objects.list_owned()
+    assert "no drift" in running.ok("reconcile").out
     assert running.cli("reconcile", "--provider", "nowhere").code == 4
 
 
-def test_what_was_stopped_while_its_engine_was_away_ends_when_it_is_back(
-    running: NodeProcess, repositories: Path, way: Way, docker_url: str
+def test_app_stopped_while_engine_was_unreachable_is_removed_later(
+    running: NodeProcess, repositories: Path, proxy: SocketProxy, docker_url: str
 ) -> None:
     running.ok("deploy", application(repositories / "halted", worker("one")).url, "--name", "halted")
-    way.cut()
-    until(lambda: status_of(running) == "unreachable", "the engine is missed")
-    # Its watch may be trying already to move it; then a person has to wait their turn.
+    proxy.cut()
+    until(lambda: status_of(running) == "unreachable", "the engine is unreachable")
+    # The watch may already be migrating the application; the stop then has to wait.
     until(lambda: running.cli("stop", "halted").code == 0, "it is stopped")
-    assert left(docker_url, "halted")
-    way.restore()
-    until(lambda: not left(docker_url, "halted"), "nothing of it is left")
+    assert list_engine_objects(docker_url, "halted")
+    proxy.restore()
+    until(lambda: not list_engine_objects(docker_url, "halted"), "nothing of it is left")
     until(lambda: running.api("GET", "/api/v1/apps/halted").json()["status"] == "stopped", "the change has ended")
-    assert reconciled(running, "--dry-run") == []
+    assert reconcile(running, "--dry-run") == []
 
 
 def status_of(running: NodeProcess) -> str:

@@ -1,4 +1,4 @@
-"""An engine elsewhere as a provider, and a node whose own engine is not there."""
+"""Remote engines as providers, and nodes without a local engine."""
 
 import json
 import subprocess
@@ -11,29 +11,29 @@ import docker
 import httpx
 import pytest
 
-from tests.contract.docker_engine import swept
+from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, component, server, worker
-from tests.e2e.elsewhere import Line, line
-from tests.e2e.engine import left
+from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import PROGRAMS, Done, NodeProcess, until
 from tests.e2e.repository import repository
-from tests.integration.remote_engine import Authority, mutual_tls
+from tests.e2e.threaded_relay import ThreadedRelay, run_relay
+from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
 KEY = "keys/box"
 
 
-class Box:
-    """An engine behind TLS that lets in whom one authority has signed."""
+class TlsEngine:
+    """An engine behind mutual TLS."""
 
-    def __init__(self, directory: Path, wire: Line, authority: Authority) -> None:
+    def __init__(self, directory: Path, wire: ThreadedRelay, authority: CertificateAuthority) -> None:
         self.directory, self.wire = directory, wire
         self.url = f"tcp://127.0.0.1:{wire.port}"
         self.signed("", authority)
 
-    def signed(self, prefix: str, authority: Authority) -> tuple[str, str]:
-        """Files of a client that this authority has signed: certificate and key."""
+    def signed(self, prefix: str, authority: CertificateAuthority) -> tuple[str, str]:
+        """Write a client certificate and key from this CA, and return them."""
         certificate, key = authority.issue("node")
         self.write(f"{prefix}ca.pem", authority.pem)
         self.write(f"{prefix}cert.pem", certificate)
@@ -50,17 +50,17 @@ class Box:
 
 
 @pytest.fixture(scope="module")
-def box(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Box]:
-    directory, authority = tmp_path_factory.mktemp("box"), Authority()
+def box(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[TlsEngine]:
+    directory, authority = tmp_path_factory.mktemp("box"), CertificateAuthority()
     served = directory / "served"
     served.mkdir()
-    with line(docker_url, mutual_tls(authority, served)) as wire:
-        yield Box(directory, wire, authority)
+    with run_relay(docker_url, mutual_tls(authority, served)) as wire:
+        yield TlsEngine(directory, wire, authority)
 
 
 @pytest.fixture(scope="module")
-def engineless(tmp_path_factory: pytest.TempPathFactory, docker_url: str, box: Box) -> Iterator[NodeProcess]:
-    """A node that has no engine of its own, and the key to one elsewhere."""
+def engineless(tmp_path_factory: pytest.TempPathFactory, docker_url: str, box: TlsEngine) -> Iterator[NodeProcess]:
+    """A node without a local engine, with the key of a remote one."""
     with without_engine(tmp_path_factory.mktemp("node"), docker_url, "none") as running:
         store_key(running, box)
         yield running
@@ -68,33 +68,33 @@ def engineless(tmp_path_factory: pytest.TempPathFactory, docker_url: str, box: B
 
 @contextmanager
 def without_engine(directory: Path, docker_url: str, host: str) -> Iterator[NodeProcess]:
-    """`docker_url` is swept for what it deploys, though it does not know that engine as its own."""
+    """Run a node without a local engine; `docker_url` is cleaned up afterwards."""
     made = NodeProcess(directory, host)
-    with swept(docker_url, made.name):
+    with sweeping_client(docker_url, made.name):
         try:
             made.up()
             yield made
         finally:
-            made.end()
+            made.cleanup()
 
 
-def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, box: Box) -> None:
-    _, key = box.signed("wrong-", Authority())
-    stored(engineless, "keys/wrong", key)
-    stranger = refused(box.add(engineless, "stranger", prefix="wrong-", secret="keys/wrong"))
+def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, box: TlsEngine) -> None:
+    _, key = box.signed("wrong-", CertificateAuthority())
+    store_secret(engineless, "keys/wrong", key)
+    stranger = parse_error(box.add(engineless, "stranger", prefix="wrong-", secret="keys/wrong"))
     assert (stranger["code"], stranger["where"]) == ("ProviderUnavailable", "stranger")
     assert "certificate" in stranger["message"].lower()
     assert "certificate" in stranger["hint"]
-    mixed = refused(box.add(engineless, "mixed", secret="keys/wrong"))
+    mixed = parse_error(box.add(engineless, "mixed", secret="keys/wrong"))
     assert mixed["code"] in ("ProviderUnavailable", "InvalidInput")
-    assert refused(box.add(engineless, "keyless", secret="keys/none"))["code"] == "NotFound"
-    assert refused(box.add(engineless, "local-docker"))["code"] == "InvalidInput"
+    assert parse_error(box.add(engineless, "keyless", secret="keys/none"))["code"] == "NotFound"
+    assert parse_error(box.add(engineless, "local-docker"))["code"] == "InvalidInput"
     dark = engineless.cli(
         "--json", "providers", "add", "dark", "tcp://127.0.0.1:1", "--config-value", "insecure=true"
     )
-    assert refused(dark)["code"] == "ProviderUnavailable"
+    assert parse_error(dark)["code"] == "ProviderUnavailable"
     names = {"stranger", "mixed", "keyless", "local-docker", "dark"}
-    assert not names & listed(engineless).keys()
+    assert not names & list_providers(engineless).keys()
     engineless.ok("secrets", "rm", "keys/wrong", "--yes")
 
 
@@ -109,16 +109,17 @@ def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProces
     engineless.ok("delete", "ashore", "--yes")
 
 
-def test_a_life_on_an_engine_elsewhere(
-    engineless: NodeProcess, box: Box, repositories: Path, docker_url: str
+def test_application_life_cycle_on_remote_engine(
+    engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
     added = box.add(engineless, "box")
     assert added.code == 0, added.err
-    assert refused(box.add(engineless, "box"))["code"] == "AlreadyExists"
+    assert parse_error(box.add(engineless, "box"))["code"] == "AlreadyExists"
     health = engineless.ok("--json", "providers", "test", "box").json
     assert health["reachable"]
     state = until(
-        lambda: listed(engineless)["box"]["status"] == "active" and listed(engineless)["box"], "it is there"
+        lambda: list_providers(engineless)["box"]["status"] == "active" and list_providers(engineless)["box"],
+        "it is there",
     )
     assert state["info"]["origin"] == "external"
     assert state["capacity"]["total"]["memory_bytes"] > 0
@@ -129,99 +130,95 @@ def test_a_life_on_an_engine_elsewhere(
     assert httpx.get(engineless.address("afar")).text == "ok\n"
     assert "box" in engineless.ok("why", "afar", "web").out
 
-    held = refused(engineless.cli("--json", "providers", "rm", "box", "--yes"))
+    held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
     assert (held["code"], held["message"]) == ("Conflict", "box runs afar.")
-    assert listed(engineless)["box"]["status"] == "active"
+    assert list_providers(engineless)["box"]["status"] == "active"
 
     engineless.ok("delete", "afar", "--yes")
-    assert left(docker_url, "afar") == []
+    assert list_engine_objects(docker_url, "afar") == []
     engineless.ok("providers", "rm", "box", "--yes")
-    assert "box" not in listed(engineless)
-    assert refused(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"
+    assert "box" not in list_providers(engineless)
+    assert parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"
 
 
-def test_what_has_to_be_built_needs_an_engine_of_the_node(
-    engineless: NodeProcess, box: Box, repositories: Path, docker_url: str
+def test_builds_need_a_local_engine(
+    engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
     assert box.add(engineless, "builder").code == 0
     source = repository(repositories / "built", Dockerfile='FROM busybox:stable\nCMD ["sleep", "1000"]\n')
     assert engineless.cli("deploy", source.url, "--name", "built").code != 0
     failure = engineless.api("GET", "/api/v1/apps/built").json()["deployment"]["failure"]
     assert failure["code"] == "PrerequisiteMissing"
-    assert "no Docker engine to build with" in failure["message"]
+    assert "this node has no Docker engine" in failure["message"]
     assert "docker.host" in failure["hint"]
     engineless.ok("delete", "built", "--yes")
-    assert left(docker_url, "built") == []
+    assert list_engine_objects(docker_url, "built") == []
     engineless.ok("providers", "rm", "builder", "--yes")
 
 
-def test_a_provider_that_is_gone_for_good_can_be_removed(
-    engineless: NodeProcess, repositories: Path, docker_url: str
-) -> None:
-    with line(docker_url) as wire:
+def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
+    with run_relay(docker_url) as wire:
         url = f"tcp://127.0.0.1:{wire.port}"
         engineless.ok("providers", "add", "burnt", url, "--config-value", "insecure=true")
         engineless.ok("deploy", application(repositories / "ash", worker("one")).url, "--name", "ash")
         wire.cut()
         engineless.ok("providers", "rm", "burnt", "--yes")
-    assert listed(engineless) == {}
+    assert list_providers(engineless) == {}
     assert engineless.instances("ash") == {}
     engineless.ok("delete", "ash", "--yes")
 
 
-def test_one_that_was_not_gone_for_good_keeps_what_it_runs(
-    engineless: NodeProcess, repositories: Path, docker_url: str
-) -> None:
-    """Removed while it can't be reached, and added again: nothing starts anew, and no job is done again."""
+def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
+    """Removed while unreachable and added again: nothing restarts and no job is rerun."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
     source = application(repositories / "embers", server(needs="[seed]"), job)
-    with line(docker_url) as wire, swept(docker_url, "nobody") as engine:
+    with run_relay(docker_url) as wire, sweeping_client(docker_url, "nobody") as engine:
         add = ("providers", "add", "phoenix", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
         engineless.ok(*add)
         engineless.ok("deploy", source.url, "--name", "embers")
-        before = lives(engine, "embers")
+        before = start_times(engine, "embers")
         wire.cut()
         engineless.ok("providers", "rm", "phoenix", "--yes")
         assert engineless.instances("embers") == {}
-        wire.mend()
+        wire.restore()
         engineless.ok(*add)
         until(lambda: engineless.instances("embers").keys() == before.keys(), "all of it is known again")
-        until(lambda: httpx.get(engineless.address("embers")).text == "ok\n", "users are led to it again")
-        assert lives(engine, "embers") == before
+        until(lambda: httpx.get(engineless.address("embers")).text == "ok\n", "it receives traffic again")
+        assert start_times(engine, "embers") == before
         engineless.ok("delete", "embers", "--yes")
         engineless.ok("providers", "rm", "phoenix", "--yes")
 
 
 def test_a_provider_whose_secret_is_gone_comes_back_with_it(
-    engineless: NodeProcess, repositories: Path, docker_url: str, box: Box
+    engineless: NodeProcess, repositories: Path, docker_url: str, box: TlsEngine
 ) -> None:
-    """The node starts without it, says what is wrong, and takes it up again by itself."""
+    """The node starts without the secret, reports it, and reconnects when it is stored again."""
     assert box.add(engineless, "lost").code == 0
     engineless.ok("deploy", application(repositories / "kept", server()).url, "--name", "kept")
     engineless.ok("secrets", "rm", KEY, "--yes", "--force")
     assert engineless.down() == 0
     engineless.up()
-    state = listed(engineless)["lost"]
+    state = list_providers(engineless)["lost"]
     assert (state["status"], KEY in state["health"]["problem"]) == ("unreachable", True)
     tried = engineless.cli("--json", "providers", "test", "lost")
     assert (tried.code, KEY in tried.json["problem"]) == (1, True)
     assert httpx.get(engineless.address("kept")).text == "ok\n"
     store_key(engineless, box)
-    until(lambda: listed(engineless)["lost"]["status"] == "active", "it is taken up again")
+    until(lambda: list_providers(engineless)["lost"]["status"] == "active", "it reconnects")
     engineless.ok("delete", "kept", "--yes")
-    assert left(docker_url, "kept") == []
+    assert list_engine_objects(docker_url, "kept") == []
 
 
 def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Path, docker_url: str) -> None:
-    """Without a restart: to place on, and to build with. And nothing is placed on it when it is no longer used."""
+    """No restart is needed to place and build on it, and nothing is placed on it once it is disabled."""
     socket_path = tmp_path / "docker.sock"
     with without_engine(tmp_path / "node", docker_url, f"unix://{socket_path}") as running:
-        state = listed(running)["local-docker"]
+        state = list_providers(running)["local-docker"]
         assert (state["status"], str(socket_path) in state["health"]["problem"]) == ("unreachable", True)
         assert state["health"]["hint"]
         doctor = {c["name"]: c for c in running.cli("doctor", "--json").json["checks"]}
         assert doctor["docker"]["state"] == "fail"
-        assert "No Docker engine answers" in running.log.read_text()
+        assert "No Docker engine is reachable" in running.log.read_text()
         dockerfile = "FROM busybox:stable\nRUN mkdir /w && echo late > /w/index.html\nEXPOSE 8080\n"
         dockerfile += 'CMD ["httpd", "-f", "-p", "8080", "-h", "/w"]\n'
         source = repository(repositories / "late", Dockerfile=dockerfile)
@@ -231,49 +228,52 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         assert "Start Docker" in failure["hint"]
 
         socket_path.symlink_to(docker_url.removeprefix("unix://"))
-        until(lambda: listed(running)["local-docker"]["status"] == "active", "the engine is found")
+        until(lambda: list_providers(running)["local-docker"]["status"] == "active", "the engine is found")
         running.ok("retry", "late")
         assert httpx.get(running.address("late")).text == "late\n"
         running.ok("delete", "late", "--yes")
-        assert left(docker_url, "late") == []
+        assert list_engine_objects(docker_url, "late") == []
 
         running.down()
         running.extra["IARNET_DOCKER__HOST"] = "none"
         running.up()
         assert running.cli("deploy", source.url, "--name", "unplaced").code != 0
         failure = running.api("GET", "/api/v1/apps/unplaced").json()["deployment"]["failure"]
-        assert (failure["code"], "no Docker of this machine" in failure["message"]) == ("InsufficientCapacity", True)
+        assert (failure["code"], "local Docker engine is disabled" in failure["message"]) == (
+            "InsufficientCapacity",
+            True,
+        )
 
 
-def test_the_mode_for_clusters_is_refused_by_name(tmp_path: Path) -> None:
+def test_k8s_mode_is_rejected(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none")
-    refusal = refused(never.cli("--json", "up", "--mode", "k8s"))
+    refusal = parse_error(never.cli("--json", "up", "--mode", "k8s"))
     assert (refusal["code"], refusal["where"]) == ("PrerequisiteMissing", "mode")
     assert "no Kubernetes provider" in refusal["message"]
     assert not never.data.exists()
 
 
-def lives(engine: docker.APIClient, app: str) -> dict[str, str]:
-    """When each instance was started last."""
+def start_times(engine: docker.APIClient, app: str) -> dict[str, str]:
+    """Return each instance's last start time."""
     found = engine.containers(all=True, filters={"label": f"iarnet.app={app}"})
     each = {container["Labels"]["iarnet.name"]: engine.inspect_container(container["Id"]) for container in found}
     return {name: str(container["State"]["StartedAt"]) for name, container in each.items()}
 
 
-def store_key(running: NodeProcess, box: Box) -> None:
-    stored(running, KEY, (box.directory / "key.pem").read_text())
+def store_key(running: NodeProcess, box: TlsEngine) -> None:
+    store_secret(running, KEY, (box.directory / "key.pem").read_text())
 
 
-def stored(running: NodeProcess, name: str, value: str) -> None:
+def store_secret(running: NodeProcess, name: str, value: str) -> None:
     command = [str(PROGRAMS / "iarnet"), "secrets", "set", name]
     subprocess.run(command, env=running.environment, input=value, text=True, timeout=60, check=True)
 
 
-def listed(running: NodeProcess) -> dict[str, Any]:
+def list_providers(running: NodeProcess) -> dict[str, Any]:
     return {state["info"]["id"]: state for state in running.api("GET", "/api/v1/providers").json()["providers"]}
 
 
-def refused(done: Done) -> dict[str, Any]:
+def parse_error(done: Done) -> dict[str, Any]:
     assert done.code not in (0, 2), done
     error: dict[str, Any] = json.loads(done.err.splitlines()[-1])["error"]
     assert error["hint"], error

@@ -1,4 +1,4 @@
-"""No secret value is anywhere but in its sealed row and in the container that needs it."""
+"""Secret values appear only in their encrypted row and in the container that needs them."""
 
 import base64
 import json
@@ -11,27 +11,27 @@ import docker
 import pytest
 
 from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import described, worker
+from tests.e2e.busybox import render_manifest, worker
 from tests.e2e.harness import Done, NodeProcess, until
 from tests.e2e.repository import Repository, repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
-GIVEN = "given-by-a-person-9c41f7"
-TELLING = "echo generated $MADE given $GIVEN wrapped $WRAPPED"
+USER_SECRET = "given-by-a-person-9c41f7"
+PRINT_SECRETS = "echo generated $MADE given $GIVEN wrapped $WRAPPED"
 SECRETS = "{MADE: web/made, WRAPPED: web/made, GIVEN: }"
 
 
-def telling(then: str) -> str:
-    return f'sh -c "{TELLING}; {then}"'
+def print_secrets_then(then: str) -> str:
+    return f'sh -c "{PRINT_SECRETS}; {then}"'
 
 
-def secretive(directory: Path) -> Repository:
-    """Built here, and it prints all that it knows."""
-    dockerfile = f'FROM {IMAGE}\nRUN echo built\nCMD ["sh", "-c", "{TELLING}; sleep 1000000"]\n'
-    name, text = worker("web", telling("sleep 1000000"), secrets=SECRETS)
+def create_leaky_app(directory: Path) -> Repository:
+    """Create an application that is built locally and prints its secrets."""
+    dockerfile = f'FROM {IMAGE}\nRUN echo built\nCMD ["sh", "-c", "{PRINT_SECRETS}; sleep 1000000"]\n'
+    name, text = worker("web", print_secrets_then("sleep 1000000"), secrets=SECRETS)
     text = text.replace(f"    image: {IMAGE}\n", "    dockerfile: Dockerfile\n")
-    return repository(directory, **{"iarnet.yaml": described((name, text)), "Dockerfile": dockerfile})
+    return repository(directory, **{"iarnet.yaml": render_manifest((name, text)), "Dockerfile": dockerfile})
 
 
 @pytest.fixture
@@ -46,23 +46,23 @@ def environment(engine: docker.APIClient, container: str) -> dict[str, str]:
     return dict(entry.split("=", 1) for entry in entries)
 
 
-def forms(value: str) -> set[bytes]:
-    """As it is, as a URL writes it, and within Base64 at each of the three places where it can begin."""
+def encodings(value: str) -> set[bytes]:
+    """Return the value as plain text, URL-encoded, and in Base64 at all three alignments."""
     encoded = {base64.b64encode(b" " * shift + value.encode())[4 if shift else 0 : -4] for shift in range(3)}
     return {value.encode(), quote(value, safe="").encode(), *encoded}
 
 
-def holding(where: dict[str, bytes], values: list[str]) -> list[str]:
-    return [place for place, text in where.items() if any(form in text for v in values for form in forms(v))]
+def find_secrets(where: dict[str, bytes], values: list[str]) -> list[str]:
+    return [place for place, text in where.items() if any(form in text for v in values for form in encodings(v))]
 
 
 def files(node: NodeProcess) -> dict[str, bytes]:
-    """All that the node keeps: its database, logs and sources, and Temporal's database with every history."""
+    """Return all of the node's files, including Temporal's database."""
     return {str(p): p.read_bytes() for p in node.directory.rglob("*") if p.is_file()}
 
 
-def spoken(node: NodeProcess, app: str) -> dict[str, bytes]:
-    """All that a person can be told, by the command line and over HTTP."""
+def collect_output(node: NodeProcess, app: str) -> dict[str, bytes]:
+    """Return all CLI and API output about the application."""
     words = [
         ("status", app), ("apps", "ls"), ("plan", app), ("why", app, "web"), ("events", app), ("logs", app),
         ("config",), ("secrets", "ls"), ("replay", f"change.{app}"),
@@ -86,8 +86,8 @@ def spoken(node: NodeProcess, app: str) -> dict[str, bytes]:
     }
 
 
-def shown(node: NodeProcess, app: str) -> dict[str, bytes]:
-    """What Temporal's own command line tells of every run of the app."""
+def collect_histories(node: NodeProcess, app: str) -> dict[str, bytes]:
+    """Return the Temporal CLI's output for every run of the application."""
     runs: list[Any] = node.temporal("workflow", "list", "--query", f"IarnetApp='{app}'", "--output", "json").json
     ids = [(run["execution"]["workflowId"], run["execution"]["runId"]) for run in runs]
     assert ids
@@ -105,58 +105,56 @@ def test_no_secret_is_anywhere_but_in_its_container(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     app = f"secretive-{running.name}"
-    source = secretive(repositories / "secretive")
-    running.api("PUT", "/api/v1/secrets/someone/given", {"value": GIVEN}).raise_for_status()
+    source = create_leaky_app(repositories / "secretive")
+    running.api("PUT", "/api/v1/secrets/someone/given", {"value": USER_SECRET}).raise_for_status()
     running.ok("import", source.url, "--name", app)
     running.ok("deploy", app, "--secret", "web.env.GIVEN=someone/given")
     [container] = running.instances(app).values()
-    values = [environment(engine, container)["MADE"], GIVEN]
-    assert environment(engine, container)["GIVEN"] == GIVEN
+    values = [environment(engine, container)["MADE"], USER_SECRET]
+    assert environment(engine, container)["GIVEN"] == USER_SECRET
     assert values[0].encode() in engine.logs(container), "it does print what must not be repeated"
 
-    source.replace("iarnet.yaml", telling("sleep 1000000"), telling("exit 3")).commit()
+    source.replace("iarnet.yaml", print_secrets_then("sleep 1000000"), print_secrets_then("exit 3")).commit()
     failed = running.cli("deploy", app)
     assert failed.code != 0
     assert "generated *** given *** wrapped ***" in failed.out + failed.err, "its last lines, without the values"
 
-    assert holding(spoken(running, app), values) == []
-    assert holding(shown(running, app), values) == []
-    assert holding(files(running), values) == []
+    assert find_secrets(collect_output(running, app), values) == []
+    assert find_secrets(collect_histories(running, app), values) == []
+    assert find_secrets(files(running), values) == []
     inspected = engine.inspect_container(next(iter(running.instances(app).values())))
     image = engine.inspect_image(inspected["Image"])  # type: ignore[no-untyped-call]
     history = engine.history(inspected["Image"])  # type: ignore[no-untyped-call]
     engine_says = {"labels": inspected["Config"]["Labels"], "arguments": inspected["Args"], "image": image}
     clear = {place: str(said).encode() for place, said in (engine_says | {"history": history}).items()}
-    assert holding(clear, values) == []
+    assert find_secrets(clear, values) == []
 
 
-def test_a_node_that_was_killed_still_knows_what_it_must_not_say(
+def test_restarted_node_still_redacts_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """It has not resolved the secrets of what already runs when that ends and its last lines are told."""
+    """The new process has not resolved the secrets of the running instance yet."""
     app = f"forgetful-{running.name}"
-    source = secretive(repositories / "forgetful")
-    running.api("PUT", "/api/v1/secrets/someone/given", {"value": GIVEN}).raise_for_status()
+    source = create_leaky_app(repositories / "forgetful")
+    running.api("PUT", "/api/v1/secrets/someone/given", {"value": USER_SECRET}).raise_for_status()
     running.ok("import", source.url, "--name", app)
     running.ok("deploy", app, "--secret", "web.env.GIVEN=someone/given")
     [container] = running.instances(app).values()
-    values = [environment(engine, container)["MADE"], GIVEN]
+    values = [environment(engine, container)["MADE"], USER_SECRET]
     running.kill()
     running.up()
     logs = running.ok("logs", app).out
     assert "generated *** given *** wrapped ***" in logs
-    assert holding(spoken(running, app), values) == []
-    assert holding(files(running), values) == []
+    assert find_secrets(collect_output(running, app), values) == []
+    assert find_secrets(files(running), values) == []
 
 
-def test_what_a_check_prints_is_not_repeated(
-    running: NodeProcess, repositories: Path, engine: docker.APIClient
-) -> None:
+def test_health_check_output_is_redacted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"sick-{running.name}"
     check = ["sh", "-c", "echo I know $MADE; test ! -e /tmp/sick"]
     health = f"{{type: command, command: {json.dumps(check)}, interval: 1s, retries: 1, start_period: 2s}}"
     component = worker("web", health=health, secrets="{MADE: web/made}")
-    source = repository(repositories / "sick", **{"iarnet.yaml": described(component)})
+    source = repository(repositories / "sick", **{"iarnet.yaml": render_manifest(component)})
     running.ok("deploy", source.url, "--name", app)
     [container] = running.instances(app).values()
     made = environment(engine, container)["MADE"]
@@ -166,5 +164,5 @@ def test_what_a_check_prints_is_not_repeated(
         events = running.ok("--json", "events", app).lines
         return [e for e in events if e["kind"] == "instance.restart-failed"]
 
-    assert "I know ***" in until(told, "it is noticed, and does not get well")[0]["message"]
-    assert holding(files(running), [made]) == []
+    assert "I know ***" in until(told, "the restart fails")[0]["message"]
+    assert find_secrets(files(running), [made]) == []

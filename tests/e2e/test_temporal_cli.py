@@ -1,4 +1,4 @@
-"""Every workflow by hand: started, watched, cancelled and retried with Temporal's own command line and plain JSON."""
+"""Start, query, cancel and retry every workflow with the Temporal CLI and plain JSON."""
 
 import base64
 import json
@@ -11,12 +11,12 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import NotFound
-from tests.e2e.engine import left
+from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import Done, NodeProcess, until
 from tests.e2e.repository import repository
 from tests.replay.incompatible import DeployApp
-from workers.converter import CONVERTER
-from workers.temporal.replay import replay
+from workers.converter import DATA_CONVERTER
+from workers.temporal.replay import replay_workflow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 
@@ -41,7 +41,7 @@ def start(running: NodeProcess, kind: str, workflow_id: str, *words: str, verb: 
     )
 
 
-def given(value: Any) -> tuple[str, str]:
+def json_input(value: Any) -> tuple[str, str]:
     return "--input", json.dumps(value)
 
 
@@ -56,21 +56,21 @@ def status(running: NodeProcess, workflow_id: str) -> str:
     return str(found).removeprefix("WORKFLOW_EXECUTION_STATUS_")
 
 
-def ended(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> dict[str, Any]:
-    """What is said of a run once it has ended, which is waited for."""
+def execute(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> dict[str, Any]:
+    """Execute a workflow and return its final description."""
     return dict(start(running, kind, workflow_id, *words, "-o", "json", verb="execute").json)
 
 
 def run(running: NodeProcess, kind: str, workflow_id: str, value: Any) -> Any:
-    """The result of a run that ends well."""
-    found = ended(running, kind, workflow_id, *given(value))
+    """Execute a workflow that must succeed and return its result."""
+    found = execute(running, kind, workflow_id, *json_input(value))
     assert found["status"] == "COMPLETED", json.dumps(found["closeEvent"])
     return found["result"]
 
 
 def failure(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> tuple[str, str]:
     """Type and message of the failure that a run ends with."""
-    found = ended(running, kind, workflow_id, *words)
+    found = execute(running, kind, workflow_id, *words)
     assert found["status"] == "FAILED", found
     what = found["closeEvent"]["workflowExecutionFailedEventAttributes"]["failure"]
     return what["applicationFailureInfo"]["type"], what["message"]
@@ -95,13 +95,13 @@ def git(folder: Path, text: str = APP) -> dict[str, str]:
     return {"url": repository(folder, iarnet_DOT_yaml=text).url}
 
 
-def test_the_life_of_an_application_by_hand(running: NodeProcess, repositories: Path, docker_url: str) -> None:
+def test_application_life_cycle(running: NodeProcess, repositories: Path, docker_url: str) -> None:
     source = git(repositories / "hand")
     imported = run(running, "ImportApp", "import.hand.main", {"app": "hand", "git": source})
     assert imported["changed"] is True
     commit = imported["commit"]
-    analysed = run(running, "AnalyzeApp", f"analyze.hand.{commit}", {"app": "hand", "commit": commit})
-    assert analysed["components"] == ["web"]
+    analyzed = run(running, "AnalyzeApp", f"analyze.hand.{commit}", {"app": "hand", "commit": commit})
+    assert analyzed["components"] == ["web"]
     plan = run(running, "PlanChange", "plan.hand.1", {"app": "hand"})
     assert [operation["kind"] for operation in plan["operations"]] == ["serve", "deploy"]
     assert running.instances("hand") == {}, "a plan changes nothing"
@@ -115,7 +115,7 @@ def test_the_life_of_an_application_by_hand(running: NodeProcess, repositories: 
 
     restarted = running.temporal(
         *("workflow", "update", "execute", "--name", "restart", "--workflow-id", "watch.hand"),
-        *given({"component": "web"}),
+        *json_input({"component": "web"}),
         *("-o", "json"),
     )
     assert restarted.json["result"] == 1, restarted.err
@@ -132,7 +132,7 @@ def test_the_life_of_an_application_by_hand(running: NodeProcess, repositories: 
     assert run(running, "DeployApp", "change.hand", {"app": "hand", "fetch": False})["revision"] == 1
 
     run(running, "DeleteApp", "change.hand", {"app": "hand", "keep_data": False})
-    assert left(docker_url, "hand") == []
+    assert list_engine_objects(docker_url, "hand") == []
     assert running.api("GET", "/api/v1/apps/hand").status_code == 404
     assert listed(running, 'IarnetApp="hand"') >= {
         "ImportApp import.hand.main",
@@ -149,15 +149,15 @@ def test_the_life_of_an_application_by_hand(running: NodeProcess, repositories: 
     assert listed(running, 'IarnetApp="hand" AND IarnetRevision=1') == {"DeployApp change.hand"}
 
 
-def test_a_change_is_watched_and_cancelled_and_started_again(
+def test_change_can_be_queried_cancelled_and_restarted(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
     source = git(repositories / "calm", SLOW)
-    start(running, "DeployApp", "change.calm", *given({"app": "calm", "git": source}))
+    start(running, "DeployApp", "change.calm", *json_input({"app": "calm", "git": source}))
     rows = until(lambda: query(running, "change.calm", "progress")["components"], "there is a plan")
     until(lambda: query(running, "change.calm", "progress")["components"][0]["phase"] == "starting", "web starts")
     assert [row["component"] for row in rows] == ["web"]
-    waiting = start(running, "DeployApp", "change.calm", *given({"app": "calm"}), "--fail-existing")
+    waiting = start(running, "DeployApp", "change.calm", *json_input({"app": "calm"}), "--fail-existing")
     assert waiting.code != 0, "one change at a time"
     assert query(running, "watch.calm", "state")["holds"][0]["components"] == ["web"]
 
@@ -172,28 +172,26 @@ def test_a_change_is_watched_and_cancelled_and_started_again(
     again = run(running, "DeployApp", "change.calm", {"app": "calm", "settings": fixed})
     assert again["status"] == "succeeded"
     running.ok("delete", "calm", "--yes", "--delete-data")
-    assert left(docker_url, "calm") == []
+    assert list_engine_objects(docker_url, "calm") == []
 
 
-def test_a_cancel_that_comes_at_any_moment_is_heard(
-    running: NodeProcess, repositories: Path, docker_url: str
-) -> None:
-    """Also between two steps, or while one that can't be cut short is ending well."""
+def test_cancellation_is_honored_at_any_moment(running: NodeProcess, repositories: Path, docker_url: str) -> None:
+    """Also between two steps, or while an uninterruptible step is finishing."""
     source = git(repositories / "sudden")
     for attempt in range(6):
-        start(running, "DeployApp", "change.sudden", *given({"app": "sudden", "git": source}))
-        asked = running.temporal("workflow", "cancel", "--workflow-id", "change.sudden")
+        start(running, "DeployApp", "change.sudden", *json_input({"app": "sudden", "git": source}))
+        cancel = running.temporal("workflow", "cancel", "--workflow-id", "change.sudden")
         running.temporal("workflow", "result", "--workflow-id", "change.sudden")
         found = status(running, "change.sudden")
-        if asked.code == 0 and _was_told_in_time(running, "change.sudden"):
+        if cancel.code == 0 and _saw_cancellation_in_time(running, "change.sudden"):
             assert found == "CANCELED", f"attempt {attempt}"
             assert running.instances("sudden") == {}
         running.cli("delete", "sudden", "--yes", "--delete-data")
-        assert left(docker_url, "sudden") == []
+        assert list_engine_objects(docker_url, "sudden") == []
 
 
-def _was_told_in_time(running: NodeProcess, workflow_id: str) -> bool:
-    """Whether the change was woken after the cancellation, and before it began to record its end."""
+def _saw_cancellation_in_time(running: NodeProcess, workflow_id: str) -> bool:
+    """Tell whether the workflow saw the cancellation before it started to record its end."""
     happened = events(running, workflow_id)
     cancelled = [int(e["eventId"]) for e in happened if e["eventType"].endswith("EXECUTION_CANCEL_REQUESTED")]
     woken = [int(e["eventId"]) for e in happened if e["eventType"].endswith("WORKFLOW_TASK_STARTED")]
@@ -203,25 +201,25 @@ def _was_told_in_time(running: NodeProcess, workflow_id: str) -> bool:
 
 
 def _local_activity(event: dict[str, Any]) -> str:
-    """What the worker did within a task of the run, if that is what the event tells of."""
-    told = event.get("markerRecordedEventAttributes", {}).get("details", {}).get("data")
-    return str(json.loads(base64.b64decode(told["payloads"][0]["data"]))["activity_type"]) if told else ""
+    """Return the name of the local activity that the event records, or ""."""
+    marker = event.get("markerRecordedEventAttributes", {}).get("details", {}).get("data")
+    return str(json.loads(base64.b64decode(marker["payloads"][0]["data"]))["activity_type"]) if marker else ""
 
 
-def test_watches_run_already_and_are_watched(running: NodeProcess, repositories: Path) -> None:
+def test_watches_can_be_queried(running: NodeProcess, repositories: Path) -> None:
     run(running, "DeployApp", "change.watched", {"app": "watched", "git": git(repositories / "watched")})
     assert query(running, "watch.watched", "state")["app"] == "watched"
     assert query(running, "provider.local-docker", "state")["status"] == "active"
     for workflow_id, kind in (("watch.watched", "HealthWatch"), ("provider.local-docker", "ProviderWatch")):
         info = describe(running, workflow_id)["workflowExecutionInfo"]
         assert (info["type"]["name"], info["status"]) == (kind, "WORKFLOW_EXECUTION_STATUS_RUNNING")
-    assert failure(running, "HealthWatch", "watch.other", *given({"app": "watched"}))[0] == "WrongWorkflowId"
-    of_another = given({"provider_id": "local-docker", "home": running.name})
+    assert failure(running, "HealthWatch", "watch.other", *json_input({"app": "watched"}))[0] == "WrongWorkflowId"
+    of_another = json_input({"provider_id": "local-docker", "home": running.name})
     assert failure(running, "ProviderWatch", "provider.x", *of_another)[0] == "WrongWorkflowId"
-    unknown = given({"provider_id": "nowhere", "home": running.name})
+    unknown = json_input({"provider_id": "nowhere", "home": running.name})
     kind, message = failure(running, "ProviderWatch", "provider.nowhere", *unknown)
-    assert kind == "NotFound", "a watch that can't hear anything does not look like one that does"
-    assert "does not watch nowhere" in message
+    assert kind == "NotFound", "a watch without a monitor must fail"
+    assert "does not monitor provider nowhere" in message
 
     running.ok("stop", "watched")
     until(lambda: status(running, "watch.watched") == "COMPLETED", "a stopped app is not watched")
@@ -244,37 +242,37 @@ REQUESTS = {
 def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, kind: str) -> None:
     right, value = REQUESTS[kind]
     wrong = f"mine-{kind}"
-    what, message = failure(running, kind, wrong, *given(value))
+    what, message = failure(running, kind, wrong, *json_input(value))
     assert what == "WrongWorkflowId"
     assert f"temporal workflow start --type {kind} --task-queue iarnet --workflow-id {right} --input" in message
     assert len(events(running, wrong)) <= 5, "in its first task"
 
 
 @pytest.mark.parametrize("kind", [kind for kind in REQUESTS if "Watch" not in kind])
-def test_no_app_fails_at_once_and_is_typed(running: NodeProcess, kind: str) -> None:
+def test_unknown_app_fails_with_not_found(running: NodeProcess, kind: str) -> None:
     workflow_id, value = REQUESTS[kind]
-    what, message = failure(running, kind, workflow_id, *given(value))
+    what, message = failure(running, kind, workflow_id, *json_input(value))
     assert what == "NotFound"
     assert "wrong" in message
 
 
 BAD: dict[str, tuple[Sequence[str], str]] = {
-    "unknown-field": (given({"app": "bad", "colour": "red"}), "colour"),
-    "missing-field": (given({}), "app: Field required"),
-    "wrong-type": (given({"app": "bad", "components": 3}), "components"),
-    "bad-name": (given({"app": "No Name"}), "app"),
-    "text": (given("bad"), "object"),
-    "null": (given(None), "object"),
-    "list": (given([{"app": "bad"}]), "object"),
+    "unknown-field": (json_input({"app": "bad", "colour": "red"}), "colour"),
+    "missing-field": (json_input({}), "app: Field required"),
+    "wrong-type": (json_input({"app": "bad", "components": 3}), "components"),
+    "bad-name": (json_input({"app": "No Name"}), "app"),
+    "text": (json_input("bad"), "object"),
+    "null": (json_input(None), "object"),
+    "list": (json_input([{"app": "bad"}]), "object"),
     "nothing": ((), "given 0"),
-    "two": ((*given({"app": "bad"}), *given({"app": "bad"})), "given 2"),
-    "no-json": ((*given({"app": "bad"}), "--input-meta", "encoding=binary/plain"), "no JSON"),
-    "no-encoding": ((*given({"app": "bad"}), "--input-meta", "encoding=strange"), "encoding strange"),
+    "two": ((*json_input({"app": "bad"}), *json_input({"app": "bad"})), "given 2"),
+    "no-json": ((*json_input({"app": "bad"}), "--input-meta", "encoding=binary/plain"), "must be a JSON object"),
+    "no-encoding": ((*json_input({"app": "bad"}), "--input-meta", "encoding=strange"), "encoding strange"),
 }
 
 
 KINDS = ("DeployApp", "ImportApp", "HealthWatch")
-# What a watch knew before may come from a newer version of it.
+# A watch's state may come from a newer version, so unknown fields are allowed.
 KNOWN = {("HealthWatch", "unknown-field")}
 
 
@@ -283,16 +281,16 @@ def test_wrong_input_fails_at_once(running: NodeProcess, kind: str, case: str) -
     words, expected = BAD[case]
     workflow_id = f"bad-{kind}-{case}"
     if kind == "HealthWatch" and case == "wrong-type":
-        words, expected = given({"app": "bad", "lost": 3}), "lost"
+        words, expected = json_input({"app": "bad", "lost": 3}), "lost"
     if kind == "ImportApp" and case == "wrong-type":
-        words, expected = given({"app": "bad", "git": 3}), "git"
+        words, expected = json_input({"app": "bad", "git": 3}), "git"
     what, message = failure(running, kind, workflow_id, *words)
     assert what == "InvalidInput"
     assert expected in message
     assert "--input" in message, "it says what is right"
 
 
-def test_input_that_is_no_json_does_not_even_start(running: NodeProcess) -> None:
+def test_invalid_json_starts_nothing(running: NodeProcess) -> None:
     refused = start(running, "DeployApp", "change.nojson", "--input", '{"app":')
     assert refused.code != 0
     assert "JSON" in refused.err
@@ -317,8 +315,8 @@ def _sized(folder: Path, size: int, **more: Any) -> tuple[str, str]:
     return "--input-file", str(file)
 
 
-def test_the_web_ui_alone_tells_the_story(running: NodeProcess, repositories: Path) -> None:
-    """It shows what these answers hold: summaries, details, attributes."""
+def test_summaries_and_details_describe_the_run(running: NodeProcess, repositories: Path) -> None:
+    """The web UI shows these summaries, details and search attributes."""
     source = repository(repositories / "story", iarnet_DOT_yaml=APP)
     running.ok("deploy", source.url, "--name", "story")
     described = describe(running, "change.story")
@@ -332,28 +330,30 @@ def test_the_web_ui_alone_tells_the_story(running: NodeProcess, repositories: Pa
     assert "component" in details
     assert "healthy" in details
     watched = running.temporal("workflow", "metadata", "--workflow-id", "watch.story").out
-    assert "**story** is watched" in watched
-    assert '"keeps story running"' in running.temporal("workflow", "describe", "--workflow-id", "watch.story").out
+    assert "Watching **story**" in watched
+    assert (
+        '"watch the health of story"' in running.temporal("workflow", "describe", "--workflow-id", "watch.story").out
+    )
 
     summaries = [_summary(event) for event in events(running, "change.story")]
-    assert {"find components and edges", "plan, place, reserve", "record: succeeded"} <= set(summaries), summaries
+    assert {"analyze source", "plan, place, reserve", "record: succeeded"} <= set(summaries), summaries
     assert "deploy iarnet-story-web-r1-0 (new)" in summaries
 
     replayed = running.ok("--json", "replay", "change.story")
     assert replayed.json["same"] is True
 
 
-async def test_a_replay_catches_code_that_would_decide_otherwise(running: NodeProcess, repositories: Path) -> None:
+async def test_replay_detects_nondeterminism(running: NodeProcess, repositories: Path) -> None:
     source = repository(repositories / "other", iarnet_DOT_yaml=APP)
     running.ok("deploy", source.url, "--name", "other")
-    client = await Client.connect(running.temporal_address, namespace="iarnet", data_converter=CONVERTER)
-    assert (await replay(client, "change.other", None)).same
-    # `iarnet deploy` has fetched before: the careless one plans before it analyses.
-    report = await replay(client, "change.other", None, [DeployApp])
+    client = await Client.connect(running.temporal_address, namespace="iarnet", data_converter=DATA_CONVERTER)
+    assert (await replay_workflow(client, "change.other", None)).same
+    # The incompatible workflow plans before it analyzes.
+    report = await replay_workflow(client, "change.other", None, [DeployApp])
     assert not report.same
     assert "Nondeterminism" in report.difference
     with pytest.raises(NotFound):
-        await replay(client, "change.nobody", None)
+        await replay_workflow(client, "change.nobody", None)
 
 
 def _summary(event: dict[str, Any]) -> str:

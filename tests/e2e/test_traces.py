@@ -1,4 +1,4 @@
-"""One trace for each deployment, from the request to what runs, as a collector gets it."""
+"""Each deployment is one trace, as an OTLP collector receives it."""
 
 import asyncio
 import json
@@ -19,17 +19,17 @@ from iarnet.config.settings import load_settings
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import HTTP, NodeProcess, until
-from workers.node import running
+from workers.node import run_node
 from workers.process import data_directory, mode
 
 pytestmark = pytest.mark.e2e
 
-GIVEN = "0af7651916cd43dd8448eb211c80319c"
+CALLER_TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
 
 
 @dataclass
 class Collector:
-    """Takes what is sent by OTLP over HTTP, as a collector does."""
+    """A minimal OTLP/HTTP collector."""
 
     url: str = ""
     spans: list[Span] = field(default_factory=list)
@@ -73,14 +73,14 @@ def collector() -> Iterator[Collector]:
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[NodeProcess]:
-    """Without an engine. It is told of the collector as any program is."""
+    """A node without an engine, configured through the standard OpenTelemetry variable."""
     extra = {"OTEL_EXPORTER_OTLP_ENDPOINT": collector.url}
     made = NodeProcess(tmp_path_factory.mktemp("traced"), "none", extra=extra, run=in_memory)
     try:
         made.up()
         yield made
     finally:
-        made.end()
+        made.cleanup()
 
 
 WHOLE = ("StartWorkflow:DeployApp", "CompleteWorkflow:DeployApp")
@@ -88,19 +88,19 @@ LOST = "iarnet-traced-one-r1-0"
 
 
 def in_memory() -> None:
-    """A node that has the `memory` provider, until SIGTERM. SIGUSR1: an instance there is gone."""
+    """Run a node with the `memory` provider until SIGTERM. SIGUSR1 removes an instance."""
     environ = dict(os.environ)
-    settings = mode.settled(load_settings(None, environ, {}).settings, environ)
+    settings = mode.resolve_mode(load_settings(None, environ, {}).settings, environ)
 
-    async def until_told() -> None:
-        told, provider = asyncio.Event(), MemoryProvider(home=settings.node_name)
-        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, told.set)
-        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, provider.lose, LOST)
-        async with running(settings, "node", [provider]):
-            await told.wait()
+    async def run_until_stopped() -> None:
+        stop, provider = asyncio.Event(), MemoryProvider(home=settings.node_name)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
+        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, provider.remove_externally, LOST)
+        async with run_node(settings, "node", [provider]):
+            await stop.wait()
 
-    with data_directory.held(settings.data_dir):
-        asyncio.run(until_told())
+    with data_directory.lock_data_directory(settings.data_dir):
+        asyncio.run(run_until_stopped())
 
 
 def test_a_deployment_is_one_trace(node: NodeProcess, collector: Collector, repositories: Path) -> None:
@@ -113,7 +113,7 @@ def test_a_deployment_is_one_trace(node: NodeProcess, collector: Collector, repo
     names = {span.name for span in spans.values()}
     assert names >= {"RunActivity:ensure_watch", "RunActivity:deploy_instance"}
     assert "RunWorkflow:HealthWatch" not in names, "it outlives the deployment"
-    assert sorted(_told(s, "iarnet.about") for s in spans.values() if s.name == "memory.deploy") == [
+    assert sorted(_attribute(s, "iarnet.about") for s in spans.values() if s.name == "memory.deploy") == [
         "iarnet-traced-one-r1-0",
         "iarnet-traced-two-r1-0",
     ]
@@ -126,7 +126,7 @@ def test_a_deployment_is_one_trace(node: NodeProcess, collector: Collector, repo
     }
 
 
-def test_what_a_node_heals_is_a_trace_of_its_own(node: NodeProcess, collector: Collector) -> None:
+def test_healing_has_its_own_trace(node: NodeProcess, collector: Collector) -> None:
     assert node.process
     node.process.send_signal(signal.SIGUSR1)
 
@@ -134,35 +134,33 @@ def test_what_a_node_heals_is_a_trace_of_its_own(node: NodeProcess, collector: C
         found = node.api("GET", "/api/v1/apps/traced/deployments").json()["deployments"]
         return next((d["trace"] for d in found if d["cause"] == "heal"), "")
 
-    trace = until(healed, "the node mends what is gone")
+    trace = until(healed, "the node recreates the instance")
     until(lambda: collector.has(trace, *WHOLE), f"both ends of {trace}")
     assert [span.name for span in collector.trace(trace) if not span.parent_span_id] == ["StartWorkflow:DeployApp"]
 
 
-def test_a_trace_that_has_begun_elsewhere_goes_on(
-    node: NodeProcess, collector: Collector, repositories: Path
-) -> None:
+def test_continues_the_callers_trace(node: NodeProcess, collector: Collector, repositories: Path) -> None:
     source = application(repositories / "unseen", worker("one"))
-    headers = {"Authorization": f"Bearer {node.token}", "traceparent": f"00-{GIVEN}-b7ad6b7169203331-01"}
+    headers = {"Authorization": f"Bearer {node.token}", "traceparent": f"00-{CALLER_TRACE_ID}-b7ad6b7169203331-01"}
     answer = HTTP.post(f"{node.url}/api/v1/apps", json={"url": source.url, "name": "unseen"}, headers=headers)
-    node.finished(answer)
-    until(lambda: collector.has(GIVEN, "POST /api/v1/apps", "git.fetch"), "the trace that the request named")
+    node.wait_for_run(answer)
+    until(
+        lambda: collector.has(CALLER_TRACE_ID, "POST /api/v1/apps", "git.fetch"), "the trace that the request named"
+    )
 
 
-def test_a_call_that_fails_is_marked_with_the_code_alone(
-    node: NodeProcess, collector: Collector, repositories: Path
-) -> None:
+def test_failed_span_has_only_the_error_code(node: NodeProcess, collector: Collector, repositories: Path) -> None:
     source = application(repositories / "missing", worker("one"))
     missing = node.cli("--json", "deploy", f"{source.url}-not-there", "--name", "missing")
     assert missing.code != 0
     until(lambda: any(s.name == "git.resolve" and _failed(s) for s in collector.spans), "a span that failed")
     failed = [span for span in collector.spans if span.name == "git.resolve" and _failed(span)]
-    assert {(_told(span, "error.type"), span.status.message) for span in failed} == {("RepositoryNotFound", "")}
+    assert {(_attribute(span, "error.type"), span.status.message) for span in failed} == {("RepositoryNotFound", "")}
     assert not any(span.events for span in collector.spans)
 
 
-def test_traces_begin_with_what_changes_something(collector: Collector) -> None:
-    """Not with a look at the progress of a run, nor with a watch, which never ends."""
+def test_only_changes_start_traces(collector: Collector) -> None:
+    """Progress queries and watches start no trace."""
     begins = ("POST /api/v1/apps", "StartWorkflow:DeployApp", "StartWorkflow:Reconcile")
 
     def without() -> dict[str, list[str]]:
@@ -174,7 +172,7 @@ def test_traces_begin_with_what_changes_something(collector: Collector) -> None:
     until(lambda: not without(), f"each trace has a beginning: {without()}")
 
 
-def _told(span: Span, key: str) -> str:
+def _attribute(span: Span, key: str) -> str:
     return next((a.value.string_value for a in span.attributes if a.key == key), "")
 
 

@@ -1,6 +1,6 @@
-"""What `docker-compose.temporal.yml` describes, as processes of this machine: images can't be pulled everywhere.
+"""The services of `docker-compose.temporal.yml` as local processes, for machines that cannot pull images.
 
-Its own commands and settings are used, and only hosts, ports and files are replaced.
+The file's own commands and settings are used; only hosts, ports and paths are replaced.
 """
 
 import os
@@ -17,11 +17,11 @@ from typing import Any, ClassVar
 
 import yaml
 
-from tests.conftest import missing
+from tests.conftest import skip_missing
 from tests.contract import postgres
-from tests.contract.docker_engine import swept
-from tests.e2e.forked import end_with_the_parent
+from tests.contract.docker_engine import sweeping_client
 from tests.e2e.harness import PROGRAMS, NodeProcess, until
+from tests.e2e.node_fork import exit_with_parent
 
 ROOT = Path(__file__).parents[2]
 FILE = ROOT / "docker-compose.temporal.yml"
@@ -43,37 +43,37 @@ class Api(NodeProcess):
 
 @dataclass
 class Worker(NodeProcess):
-    """It has no API: it is up when it says so."""
+    """A worker has no API, so its log shows when it is up."""
 
     command: ClassVar[str] = "worker"
 
     _known: int = 0
 
     def start(self) -> None:
-        self._known = self._said()
+        self._known = self._count_starts()
         super().start()
 
     @property
-    def answers(self) -> bool:
-        return self._said() > self._known
+    def is_responding(self) -> bool:
+        return self._count_starts() > self._known
 
-    def _said(self) -> int:
-        return self.log.read_text(errors="replace").count("This worker is the node") if self.log.exists() else 0
+    def _count_starts(self) -> int:
+        return self.log.read_text(errors="replace").count("Running as worker node") if self.log.exists() else 0
 
 
 @dataclass(frozen=True)
 class Topology:
-    """`shared`: the settings that all of ours have in common."""
+    """Shared servers. `shared` holds the settings that all IARNet processes have in common."""
 
     directory: Path
     docker_url: str
     temporal_address: str
     shared: Mapping[str, str]
 
-    def of_one(self, name: str) -> dict[str, str]:
-        """Settings of a node that shares the servers, and neither namespace nor database."""
+    def isolated_settings(self, name: str) -> dict[str, str]:
+        """Return the settings of a node with its own namespace and database on the shared servers."""
         server = self.shared["IARNET_DATABASE_URL"].rpartition("/")[0]
-        postgres.execute(server, f"CREATE DATABASE {name}")
+        postgres.execute_sql(server, f"CREATE DATABASE {name}")
         return {
             "IARNET_TEMPORAL__ADDRESS": self.temporal_address,
             "IARNET_TEMPORAL__NAMESPACE": name,
@@ -81,7 +81,7 @@ class Topology:
         }
 
     def api(self, folder: str, beside: Worker | None = None) -> Api:
-        """`beside`: the worker of the host whose engine it can ask."""
+        """Create an API process; with `beside`, it can query that worker's engine."""
         made = Api(self.directory / folder, beside.docker_url if beside else "none", extra=dict(self.shared))
         return replace(made, name=beside.name) if beside else made
 
@@ -95,21 +95,21 @@ class Topology:
         return done.stdout
 
 
-def composed() -> dict[str, Any]:
-    """The file, with the defaults of its variables."""
+def load_compose_file() -> dict[str, Any]:
+    """Load the Compose file with its variable defaults."""
     text = re.sub(r"\$\{\w+:-([^}]*)\}", r"\1", FILE.read_text())
     found: dict[str, Any] = yaml.safe_load(text.replace("$$", "$"))
     return found
 
 
 @contextmanager
-def topology(directory: Path, docker_url: str) -> Iterator[Topology]:
-    """PostgreSQL and Temporal, and nothing of ours yet. Skips where they can't be had, which CI must not do."""
-    services, programs = composed()["services"], _programs()
-    with postgres.cluster() as url, ExitStack() as stack:
+def run_topology(directory: Path, docker_url: str) -> Iterator[Topology]:
+    """Start PostgreSQL and Temporal. Skips if they are unavailable, except in CI."""
+    services, programs = load_compose_file()["services"], _programs()
+    with postgres.temporary_cluster() as url, ExitStack() as stack:
         host, port = "127.0.0.1", url.rsplit(":", 1)[1]
         schema = services["temporal-schema"]
-        _run_to_end(
+        _run_to_completion(
             [*schema["entrypoint"], *schema["command"]],
             programs,
             {**schema["environment"], "SQL_HOST": host, "SQL_PORT": port},
@@ -124,8 +124,8 @@ def topology(directory: Path, docker_url: str) -> Iterator[Topology]:
             "DYNAMIC_CONFIG_FILE_PATH": _mounted(services["temporal"]),
         }
         address = f"{host}:{ports['FRONTEND_GRPC_PORT']}"
-        stack.enter_context(_running(directory / "temporal.log", programs, settings, lambda: _is_well(address)))
-        postgres.execute(url, "CREATE DATABASE iarnet")
+        stack.enter_context(_running(directory / "temporal.log", programs, settings, lambda: _is_healthy(address)))
+        postgres.execute_sql(url, "CREATE DATABASE iarnet")
         yield Topology(
             directory,
             docker_url,
@@ -140,10 +140,10 @@ def topology(directory: Path, docker_url: str) -> Iterator[Topology]:
 
 
 @contextmanager
-def up(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
-    """The first alone, as it makes what they share; then the others at once. Afterwards nothing is left."""
+def run_processes(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
+    """Start the first process alone, because it creates the shared files, then the others; clean up afterwards."""
     first, *others = processes
-    with swept(docker_url, first.name):
+    with sweeping_client(docker_url, first.name):
         try:
             first.up()
             for process in others:
@@ -153,11 +153,11 @@ def up(docker_url: str, *processes: NodeProcess) -> Iterator[None]:
             yield
         finally:
             for process in processes:
-                process.end()
+                process.cleanup()
 
 
 def _free_ports(count: int) -> Iterator[int]:
-    """Below 32,768: Temporal keeps them in a column of two bytes. Above those of the tests' nodes."""
+    """Yield ports above those of test nodes and below 32,768, which is the limit of Temporal's column."""
     candidates = random.sample(range(30_600, 32_768), 50 * count)
     for port in candidates:
         with socket.socket() as probe:
@@ -174,12 +174,12 @@ def _programs() -> Path:
     command = [sys.executable, str(ROOT / "setup" / "machine.py"), "temporal"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=1800, check=False)
     if done.returncode:
-        missing(f"Temporal's server: {done.stderr.strip()}")
+        skip_missing(f"Temporal's server: {done.stderr.strip()}")
     return Path(done.stdout.splitlines()[-1])
 
 
 def _mounted(service: Mapping[str, Any]) -> str:
-    """The file of this repository that the service finds as its dynamic configuration."""
+    """Return the repository file that the service mounts as its dynamic configuration."""
     wanted = service["environment"]["DYNAMIC_CONFIG_FILE_PATH"]
     source, target, _ = service["volumes"][0].split(":")
     assert wanted.startswith(f"{target}/")
@@ -191,7 +191,7 @@ def _environment(programs: Path, settings: Mapping[str, Any]) -> dict[str, str]:
     return inherited | {key: str(value) for key, value in settings.items()}
 
 
-def _run_to_end(argv: list[str], programs: Path, settings: Mapping[str, Any]) -> None:
+def _run_to_completion(argv: list[str], programs: Path, settings: Mapping[str, Any]) -> None:
     done = subprocess.run(
         argv, env=_environment(programs, settings), capture_output=True, text=True, timeout=120, check=False
     )
@@ -199,7 +199,9 @@ def _run_to_end(argv: list[str], programs: Path, settings: Mapping[str, Any]) ->
 
 
 @contextmanager
-def _running(log: Path, programs: Path, settings: Mapping[str, Any], well: Callable[[], bool]) -> Iterator[None]:
+def _running(
+    log: Path, programs: Path, settings: Mapping[str, Any], is_healthy: Callable[[], bool]
+) -> Iterator[None]:
     with log.open("ab") as output:
         process = subprocess.Popen(
             [programs / "temporal-server", "start"],
@@ -207,12 +209,12 @@ def _running(log: Path, programs: Path, settings: Mapping[str, Any], well: Calla
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
-            preexec_fn=end_with_the_parent,
+            preexec_fn=exit_with_parent,
         )
 
     def answers() -> bool:
         assert process.poll() is None, log.read_text()[-3000:]
-        return well()
+        return is_healthy()
 
     try:
         until(answers, f"Temporal answers, see {log}")
@@ -222,6 +224,6 @@ def _running(log: Path, programs: Path, settings: Mapping[str, Any], well: Calla
         process.wait(30)
 
 
-def _is_well(address: str) -> bool:
+def _is_healthy(address: str) -> bool:
     command = [str(PROGRAMS / "temporal"), "operator", "cluster", "health", "--address", address]
     return subprocess.run(command, capture_output=True, timeout=60, check=False).returncode == 0

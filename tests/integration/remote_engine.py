@@ -1,4 +1,4 @@
-"""The engine as if it were elsewhere: behind TLS, behind SSH, behind a connection that can break."""
+"""Proxies that make the local engine look remote: behind TLS, SSH or a connection that can be cut."""
 
 import asyncio
 import getpass
@@ -17,10 +17,10 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from tests.integration.sshd import Sshd, make_key
 
-_READ = 1 << 16
+_READ_BYTES = 1 << 16
 
 
-class Authority:
+class CertificateAuthority:
     """A certificate authority for one test."""
 
     def __init__(self) -> None:
@@ -33,7 +33,7 @@ class Authority:
         return self._certificate.public_bytes(Encoding.PEM).decode()
 
     def issue(self, name: str) -> tuple[str, str]:
-        """Certificate and private key for 127.0.0.1."""
+        """Return a certificate and private key for 127.0.0.1."""
         key = ec.generate_private_key(ec.SECP256R1())
         subject = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, name)])
         certificate = _certificate(subject, self._name, key, self._key, authority=False)
@@ -64,8 +64,8 @@ def _certificate(
     return builder.sign(signer, hashes.SHA256())
 
 
-def mutual_tls(authority: Authority, directory: Path) -> ssl.SSLContext:
-    """A server's context that takes only clients of this authority."""
+def mutual_tls(authority: CertificateAuthority, directory: Path) -> ssl.SSLContext:
+    """Return a server context that accepts only client certificates from this CA."""
     certificate, key = authority.issue("engine")
     files = {"ca.pem": authority.pem, "cert.pem": certificate, "key.pem": key}
     for name, text in files.items():
@@ -78,9 +78,9 @@ def mutual_tls(authority: Authority, directory: Path) -> ssl.SSLContext:
 
 
 class Relay:
-    """Passes connections on to the engine's socket, or to `host:port`, until it is cut.
+    """Forwards TCP connections to the engine's socket or to `host:port`.
 
-    `sent`: bytes that have gone to the engine since it is up; with more than `limit` of them it cuts itself.
+    `sent` counts the bytes forwarded to the engine since `start`. The relay cuts itself when they exceed `limit`.
     """
 
     def __init__(self, engine: str, context: ssl.SSLContext | None) -> None:
@@ -92,26 +92,28 @@ class Relay:
         self.sent = 0
         self.limit: int | None = None
 
-    async def up(self) -> None:
+    async def start(self) -> None:
         self.sent = 0
-        self._server = await asyncio.start_server(self._pass_on, "127.0.0.1", self.port)
+        self._server = await asyncio.start_server(self._forward, "127.0.0.1", self.port)
         self.port = self._server.sockets[0].getsockname()[1]
 
     async def cut(self) -> None:
-        """As when the engine is stopped: no new connections, and the open ones end."""
+        """Simulate a stopped engine: refuse new connections and abort the open ones."""
         if self._server is not None:
             self._server.close()
         for writer in list(self._open):
             writer.transport.abort()
 
-    async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        there, back = await self._dial()
-        self._open |= {writer, back}
-        client = _Secured(reader, writer, self._context) if self._context else _End(reader, writer)
-        engine = _End(there, back)
-        await asyncio.gather(_copy(client, engine, back.write_eof, self._count), _copy(engine, client, client.close))
-        back.close()
-        self._open -= {writer, back}
+    async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        engine_reader, engine_writer = await self._dial()
+        self._open |= {writer, engine_writer}
+        client = _TlsEndpoint(reader, writer, self._context) if self._context else _Endpoint(reader, writer)
+        engine = _Endpoint(engine_reader, engine_writer)
+        await asyncio.gather(
+            _copy(client, engine, engine_writer.write_eof, self._count), _copy(engine, client, client.close)
+        )
+        engine_writer.close()
+        self._open -= {writer, engine_writer}
 
     async def _count(self, size: int) -> None:
         self.sent += size
@@ -125,13 +127,13 @@ class Relay:
         return await asyncio.open_connection(host, int(port))
 
 
-class _End:
+class _Endpoint:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
         self._writer = writer
 
     async def read(self) -> bytes:
-        return await self._reader.read(_READ)
+        return await self._reader.read(_READ_BYTES)
 
     async def write(self, data: bytes) -> None:
         self._writer.write(data)
@@ -141,35 +143,35 @@ class _End:
         self._writer.close()
 
 
-class _Secured(_End):
-    """As an engine does, and asyncio does not, it goes on writing to a client that has said all."""
+class _TlsEndpoint(_Endpoint):
+    """A TLS endpoint that, like an engine and unlike asyncio, keeps writing after the client has half-closed."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, context: ssl.SSLContext) -> None:
         super().__init__(reader, writer)
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
-        self._greeted = asyncio.Event()
+        self._handshake_done = asyncio.Event()
 
     async def read(self) -> bytes:
         try:
-            while (data := self._received()) is None:
-                if not (more := await super().read()):
+            while (data := self._decrypt()) is None:
+                if not (encrypted := await super().read()):
                     return b""
-                self._incoming.write(more)
+                self._incoming.write(encrypted)
             return data
         finally:
-            self._greeted.set()
+            self._handshake_done.set()
 
-    def _received(self) -> bytes | None:
+    def _decrypt(self) -> bytes | None:
         try:
-            return self._tls.read(_READ)
+            return self._tls.read(_READ_BYTES)
         except ssl.SSLWantReadError:
             return None
         finally:
             self._writer.write(self._outgoing.read())
 
     async def write(self, data: bytes) -> None:
-        await self._greeted.wait()  # a server of gRPC speaks first
+        await self._handshake_done.wait()  # a gRPC server sends data first
         self._tls.write(data)
         await super().write(self._outgoing.read())
 
@@ -180,16 +182,19 @@ class _Secured(_End):
         super().close()
 
 
-async def _nothing(size: int) -> None:
+async def _ignore_size(size: int) -> None:
     return
 
 
 async def _copy(
-    source: _End, sink: _End, end: Callable[[], None], seen: Callable[[int], Awaitable[None]] = _nothing
+    source: _Endpoint,
+    sink: _Endpoint,
+    end: Callable[[], None],
+    on_data: Callable[[int], Awaitable[None]] = _ignore_size,
 ) -> None:
     with suppress(OSError):
         while data := await source.read():
-            await seen(len(data))
+            await on_data(len(data))
             await sink.write(data)
     with suppress(OSError, RuntimeError):
         end()
@@ -197,12 +202,12 @@ async def _copy(
 
 @asynccontextmanager
 async def relay(engine: str, context: ssl.SSLContext | None = None) -> AsyncIterator[Relay]:
-    made = Relay(engine, context)
-    await made.up()
+    proxy = Relay(engine, context)
+    await proxy.start()
     try:
-        yield made
+        yield proxy
     finally:
-        await made.cut()
+        await proxy.cut()
 
 
 @dataclass(frozen=True)
@@ -214,7 +219,7 @@ class SshHost:
 
 @asynccontextmanager
 async def ssh_host(engine: str, directory: Path) -> AsyncIterator[SshHost]:
-    """An sshd of our own on a free port, which lets one key in."""
+    """Run a private sshd on a free port that accepts one generated key."""
     with Sshd(directory) as server:
         server.allow(make_key(directory / "user"))
         url = f"ssh://{getpass.getuser()}@127.0.0.1:{server.port}{engine.removeprefix('unix://')}"

@@ -1,4 +1,4 @@
-"""An OpenSSH server of a test's own."""
+"""A private OpenSSH server for tests."""
 
 import shlex
 import shutil
@@ -8,22 +8,22 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from tests.conftest import missing
+from tests.conftest import skip_missing
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin")
-_WITHIN_S = 20.0
+_START_TIMEOUT_S = 20.0
 
 
 class Sshd:
-    """On a free port of 127.0.0.1; lets this user in with the keys of `allow`, and keeps what is asked for."""
+    """Listens on a free loopback port, accepts the keys passed to `allow` and records the requested commands."""
 
     def __init__(self, directory: Path) -> None:
         if SSHD is None:
-            missing("sshd (openssh-server)")
+            skip_missing("sshd (openssh-server)")
         directory.mkdir(mode=0o700, exist_ok=True)
         directory.chmod(0o700)
         self._directory = directory
-        self._asked = directory / "asked"
+        self._command_log = directory / "commands.log"
         self.port = _free_port()
         self._make_host_key()
 
@@ -37,15 +37,15 @@ class Sshd:
         self._start()
 
     def allow(self, public_key: str) -> None:
-        script = self._directory / "asked.sh"
+        script = self._directory / "record.sh"
         script.write_text(
-            f'echo "$SSH_ORIGINAL_COMMAND" >> {shlex.quote(str(self._asked))}\neval "$SSH_ORIGINAL_COMMAND"\n'
+            f'echo "$SSH_ORIGINAL_COMMAND" >> {shlex.quote(str(self._command_log))}\neval "$SSH_ORIGINAL_COMMAND"\n'
         )
         with (self._directory / "authorized_keys").open("a") as file:
             file.write(f'command="sh {script}" {public_key}')
 
     def commands(self) -> list[str]:
-        return self._asked.read_text().splitlines() if self._asked.exists() else []
+        return self._command_log.read_text().splitlines() if self._command_log.exists() else []
 
     def __enter__(self) -> "Sshd":
         self._start()
@@ -60,7 +60,7 @@ class Sshd:
         make_key(self._directory / "host")
 
     def _start(self) -> None:
-        # sshd insists on this directory, and only root can and must make it.
+        # sshd requires this directory when it runs as root, and only root can create it.
         with suppress(PermissionError):
             Path("/run/sshd").mkdir(exist_ok=True)
         settings = {
@@ -74,14 +74,14 @@ class Sshd:
             "UsePAM": "no",
             "PidFile": "none",
         }
-        options = [word for key, value in settings.items() for word in ("-o", f"{key}={value}")]
+        options = [argument for key, value in settings.items() for argument in ("-o", f"{key}={value}")]
         log = self._directory / "sshd.log"
         with log.open("wb") as out:
             self._process = subprocess.Popen([str(SSHD), "-D", "-e", "-f", "/dev/null", *options], stderr=out)
-        end = time.monotonic() + _WITHIN_S
-        while not _listens(self.port):
+        deadline = time.monotonic() + _START_TIMEOUT_S
+        while not _is_listening(self.port):
             assert self._process.poll() is None, log.read_text()
-            assert time.monotonic() < end, log.read_text()
+            assert time.monotonic() < deadline, log.read_text()
             time.sleep(0.02)
 
     def _stop(self) -> None:
@@ -90,17 +90,17 @@ class Sshd:
 
 
 def make_key(path: Path) -> str:
-    """The public key that belongs to the private one at `path`, which is made."""
+    """Generate a private key at `path` and return its public key."""
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", path], check=True)
     return path.with_suffix(".pub").read_text()
 
 
-def _listens(port: int) -> bool:
-    with socket.socket() as wire:
-        return wire.connect_ex(("127.0.0.1", port)) == 0
+def _is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def _free_port() -> int:
-    with socket.socket() as wire:
-        wire.bind(("127.0.0.1", 0))
-        return int(wire.getsockname()[1])
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return int(probe.getsockname()[1])

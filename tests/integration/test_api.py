@@ -1,5 +1,7 @@
-"""The API over real HTTP, on a real store and a real Temporal. The workflows are stand-ins under the real names:
-what is tested is how they are started, followed and ended."""
+"""The API over HTTP with a real store and Temporal.
+
+The workflows are stubs with the real type names; the tests cover how they are started, followed and ended.
+"""
 
 import asyncio
 import json
@@ -23,35 +25,33 @@ from temporalio.testing import WorkflowEnvironment
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from api.app import create_app
-from api.context import Services
+from api.context import ApiContext
 from iarnet.errors import InstanceExited, NotFound, NothingToRun
+from iarnet.models.activity_io import BeginInput
 from iarnet.models.analysis import Analysis
-from iarnet.models.app import Event, Revision
+from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import Component
+from iarnet.models.deployment import ComponentProgress, Deployment, DeploymentProgress
 from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
-from iarnet.models.source import GitSource, Source
+from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
-    BeginInput,
     ChangeRequest,
     ChangeResult,
-    ComponentProgress,
-    Deployment,
     ImportRequest,
     ImportResult,
-    Progress,
     ReplayReport,
     RestartRequest,
 )
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
-from iarnet.secrets.sealed import MemoryRows, SealedSecrets
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
-from tests.contract.store import values
+from tests.contract.store import builders
 from tests.stores import new_store
 
 TOKEN = "correct-horse"
@@ -66,8 +66,8 @@ EDGES = (Edge.model_validate({"from": "web", "to": "db", "type": "tcp"}),)
 
 
 @dataclass
-class Facts:
-    """What the stand-ins record."""
+class StubActivities:
+    """Activities that record the stub workflows' results."""
 
     store: Store
 
@@ -75,39 +75,39 @@ class Facts:
     async def import_source(self, request: ImportRequest) -> ImportResult:
         git = request.git or (await self.store.apps.get(request.app)).git
         await self.store.apps.set_git(request.app, git)
-        source = Source(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
-        await self.store.facts.save_source(source)
+        source = SourceSnapshot(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
+        await self.store.revisions.save_source(source)
         return ImportResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:
-        await self.store.facts.save_analysis(request.app, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES))
+        await self.store.revisions.save_analysis(request.app, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES))
         return AnalyzeResult(app=request.app, tree=TREE, components=("web", "db"), edges=1, cached=False)
 
     @activity.defn
     async def begin(self, begin: BeginInput) -> Deployment:
-        return await self.store.facts.begin(begin)
+        return await self.store.deployments.begin(begin)
 
     @activity.defn
-    async def finish(self, progress: Progress) -> None:
-        await self.store.facts.finish(progress.deployment_id, progress.status, progress, progress.failure)
+    async def finish(self, progress: DeploymentProgress) -> None:
+        await self.store.deployments.finish(progress.deployment_id, progress.status, progress, progress.failure)
 
 
-SOON: Any = {"start_to_close_timeout": timedelta(seconds=10)}
+ACTIVITY_OPTIONS: Any = {"start_to_close_timeout": timedelta(seconds=10)}
 
 
 @workflow.defn(name="ImportApp")
 class ImportApp:
     @workflow.run
     async def run(self, request: ImportRequest) -> ImportResult:
-        return await workflow.execute_activity_method(Facts.import_source, request, **SOON)
+        return await workflow.execute_activity_method(StubActivities.import_source, request, **ACTIVITY_OPTIONS)
 
 
 @workflow.defn(name="AnalyzeApp")
 class AnalyzeApp:
     @workflow.run
     async def run(self, request: AnalyzeRequest) -> AnalyzeResult:
-        return await workflow.execute_activity_method(Facts.analyze_source, request, **SOON)
+        return await workflow.execute_activity_method(StubActivities.analyze_source, request, **ACTIVITY_OPTIONS)
 
 
 @workflow.defn(name="PlanChange")
@@ -121,38 +121,40 @@ class PlanChange:
 
 
 class Change:
-    """Goes on when told to; `web.env.BREAK` makes it fail. Its result repeats what it was asked."""
+    """Wait for the `go` signal, then fail if `web.env.BREAK` is set or return the request in the result."""
 
     def __init__(self) -> None:
-        self._progress = Progress(app="shop", step="waiting")
-        self._told = False
+        self._progress = DeploymentProgress(app="shop", step="waiting")
+        self._released = False
 
     async def change(self, request: ChangeRequest) -> ChangeResult:
         info = workflow.info()
         begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
-        begun = await workflow.execute_activity_method(Facts.begin, begin, **SOON)
-        self._progress = Progress(app=request.app, deployment_id=begun.id, step="waiting")
-        await workflow.wait_condition(lambda: self._told)
+        deployment = await workflow.execute_activity_method(StubActivities.begin, begin, **ACTIVITY_OPTIONS)
+        self._progress = DeploymentProgress(app=request.app, deployment_id=deployment.id, step="waiting")
+        await workflow.wait_condition(lambda: self._released)
         if "web.env.BREAK" in request.settings:
             error = InstanceExited("web ended with code 3", component="web", hint="look at it", log=("boom",))
             raise ApplicationError(error.message, error.details(), type=error.code, non_retryable=True)
         await workflow.execute_activity_method(
-            Facts.finish, self._progress.model_copy(update={"status": "succeeded"}), **SOON
+            StubActivities.finish, self._progress.model_copy(update={"status": "succeeded"}), **ACTIVITY_OPTIONS
         )
-        asked = (request.model_dump_json(exclude_defaults=True),)
-        return ChangeResult(app=request.app, deployment_id=begun.id, revision=1, status="succeeded", notes=asked)
+        expected = (request.model_dump_json(exclude_defaults=True),)
+        return ChangeResult(
+            app=request.app, deployment_id=deployment.id, revision=1, status="succeeded", notes=expected
+        )
 
     @workflow.signal
     def go(self) -> None:
-        self._told = True
+        self._released = True
 
     @workflow.signal
     def phase(self, name: str) -> None:
-        told = ComponentProgress.model_validate({"component": "web", "phase": name})
-        self._progress = self._progress.model_copy(update={"components": (told,)})
+        received = ComponentProgress.model_validate({"component": "web", "phase": name})
+        self._progress = self._progress.model_copy(update={"components": (received,)})
 
     @workflow.query
-    def progress(self) -> Progress:
+    def progress(self) -> DeploymentProgress:
         return self._progress
 
 
@@ -193,7 +195,7 @@ class HealthWatch:
         return 1
 
 
-class OneProvider:
+class SingleProviderRegistry:
     def __init__(self, memory: MemoryProvider) -> None:
         self.memory = memory
 
@@ -205,32 +207,32 @@ class OneProvider:
 
 
 @dataclass
-class Node:
-    """A served API, and what stands behind it."""
+class ServedApi:
+    """A served API and its backing services."""
 
     http: httpx.AsyncClient
     store: Store
     temporal: Client
     memory: MemoryProvider
-    secrets: SealedSecrets
+    secrets: EncryptedSecretStore
 
     async def post(self, path: str, body: object = None, *, status: int = 202) -> dict[str, Any]:
-        answer = await self.http.post(path, json={} if body is None else body)
-        assert answer.status_code == status, answer.text
-        found: dict[str, Any] = answer.json()
+        response = await self.http.post(path, json={} if body is None else body)
+        assert response.status_code == status, response.text
+        found: dict[str, Any] = response.json()
         return found
 
     async def get(self, path: str, *, status: int = 200) -> dict[str, Any]:
-        answer = await self.http.get(path)
-        assert answer.status_code == status, answer.text
-        found: dict[str, Any] = answer.json()
+        response = await self.http.get(path)
+        assert response.status_code == status, response.text
+        found: dict[str, Any] = response.json()
         return found
 
     async def go(self, run: dict[str, Any]) -> None:
         await self.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).signal("go")
 
-    async def asked(self, run: dict[str, Any]) -> dict[str, Any]:
-        """Lets the change end, and gives what it had been asked."""
+    async def finish_and_get_request(self, run: dict[str, Any]) -> dict[str, Any]:
+        """Let the change finish and return its request."""
         await self.go(run)
         result = await self.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).result()
         found: dict[str, Any] = json.loads(result["notes"][0])
@@ -249,7 +251,7 @@ class Node:
                     yield name, json.loads(value)
 
     async def end(self, run: dict[str, Any]) -> dict[str, Any]:
-        last = [told async for told in self.messages(run["follow"] + "/events")][-1]
+        last = [received async for received in self.messages(run["follow"] + "/events")][-1]
         assert last[0] == "done"
         found: dict[str, Any] = last[1]
         return found
@@ -265,9 +267,13 @@ async def temporal() -> AsyncIterator[Client]:
 
 
 @pytest.fixture
-async def node(temporal: Client, tmp_path: Path) -> AsyncIterator[Node]:
+async def node(temporal: Client, tmp_path: Path) -> AsyncIterator[ServedApi]:
     store = await new_store(tmp_path / "store.db", lambda: datetime.now(UTC))
-    facts, memory, secrets = Facts(store), MemoryProvider(), SealedSecrets(MemoryRows(), b"k" * 32)
+    facts, memory, secrets = (
+        StubActivities(store),
+        MemoryProvider(),
+        EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+    )
     worker = Worker(
         temporal,
         task_queue=QUEUE,
@@ -277,7 +283,7 @@ async def node(temporal: Client, tmp_path: Path) -> AsyncIterator[Node]:
     )
     server = uvicorn.Server(
         uvicorn.Config(
-            create_app(services(store, temporal, memory, secrets)),
+            create_app(api_context(store, temporal, memory, secrets)),
             port=0,
             access_log=False,
             lifespan="off",
@@ -285,18 +291,18 @@ async def node(temporal: Client, tmp_path: Path) -> AsyncIterator[Node]:
     )
     async with worker:
         serving = asyncio.create_task(server.serve())
-        address = await listening(server, serving)
+        address = await wait_until_listening(server, serving)
         async with httpx.AsyncClient(
             base_url=address, headers={"Authorization": f"Bearer {TOKEN}"}, timeout=30
         ) as client:
-            yield Node(client, store, temporal, memory, secrets)
-        await ended(temporal)
+            yield ServedApi(client, store, temporal, memory, secrets)
+        await terminate_workflows(temporal)
         server.should_exit = True
         await serving
     await store.aclose()
 
 
-def services(store: Store, temporal: Client, memory: MemoryProvider, secrets: SealedSecrets) -> Services:
+def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets: EncryptedSecretStore) -> ApiContext:
     async def add_provider(registration: ProviderRegistration) -> ProviderHealth:
         await store.providers.register(registration)
         return ProviderHealth(reachable=True)
@@ -307,10 +313,10 @@ def services(store: Store, temporal: Client, memory: MemoryProvider, secrets: Se
     async def analyze(git: GitSource) -> Analysis:
         raise NotFound("no such repository")
 
-    return Services(
+    return ApiContext(
         store=store,
         temporal=temporal,
-        providers=OneProvider(memory),
+        providers=SingleProviderRegistry(memory),
         secrets=secrets,
         token=TOKEN,
         node="here",
@@ -325,7 +331,7 @@ def services(store: Store, temporal: Client, memory: MemoryProvider, secrets: Se
     )
 
 
-async def listening(server: uvicorn.Server, serving: asyncio.Task[None]) -> str:
+async def wait_until_listening(server: uvicorn.Server, serving: asyncio.Task[None]) -> str:
     async with asyncio.timeout(10):
         while not server.started:
             assert not serving.done()
@@ -333,27 +339,27 @@ async def listening(server: uvicorn.Server, serving: asyncio.Task[None]) -> str:
     return f"http://127.0.0.1:{server.servers[0].sockets[0].getsockname()[1]}"
 
 
-async def ended(temporal: Client) -> None:
-    """The next test has another store: nothing of this one may run on."""
+async def terminate_workflows(temporal: Client) -> None:
+    """Terminate all running workflows, because the next test uses another store."""
     async for run in temporal.list_workflows("ExecutionStatus = 'Running'"):
         try:
             await temporal.get_workflow_handle(run.id, run_id=run.run_id).terminate()
         except RPCError as error:
-            # The list lags behind: it has ended by itself.
+            # The listing is eventually consistent: the run has already ended.
             if error.status != RPCStatusCode.NOT_FOUND:
                 raise
 
 
 @pytest.fixture
-async def shop(node: Node) -> Node:
-    """An app that was deployed once."""
+async def shop(node: ServedApi) -> ServedApi:
+    """Store an app that was deployed once."""
     await node.store.apps.create("shop", GitSource(url=URL))
-    asked = ChangeRequest(app="shop", revision=1)
-    begun = await node.store.facts.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=asked)
+    expected = ChangeRequest(app="shop", revision=1)
+    deployment = await node.store.deployments.begin(
+        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=expected)
     )
     for number in (1, 2):
-        await node.store.facts.save_revision(
+        await node.store.revisions.save(
             Revision(
                 app="shop",
                 number=number,
@@ -364,17 +370,17 @@ async def shop(node: Node) -> Node:
                 created_at=datetime.now(UTC),
             )
         )
-    progress = Progress(app="shop", deployment_id=begun.id, revision=1, status="succeeded")
-    await node.store.facts.finish(begun.id, "succeeded", progress, None)
-    await node.store.apps.set_running("shop", 2, COMMIT, begun.epoch)
+    progress = DeploymentProgress(app="shop", deployment_id=deployment.id, revision=1, status="succeeded")
+    await node.store.deployments.finish(deployment.id, "succeeded", progress, None)
+    await node.store.apps.set_running("shop", 2, COMMIT, deployment.epoch)
     return node
 
 
-async def test_a_healthy_node_says_so(node: Node) -> None:
+async def test_healthy_node_reports_ok(node: ServedApi) -> None:
     assert await node.get("/api/health") == {"status": "ok", "checks": {"store": "ok", "temporal": "ok"}}
 
 
-async def test_creating_writes_the_app_and_imports_it(node: Node) -> None:
+async def test_create_stores_and_imports_app(node: ServedApi) -> None:
     run = await node.post(f"{V1}/apps", {"url": URL, "ref": "feature/x"})
     assert (run["app"], run["workflow_id"]) == ("shop", "import.shop.feature-x")
     assert run["follow"] == f"{V1}/runs/{run['workflow_id']}/{run['run_id']}"
@@ -386,40 +392,42 @@ async def test_creating_writes_the_app_and_imports_it(node: Node) -> None:
     assert (await node.get(f"{V1}/apps/shop"))["git"]["ref"] == "feature/x"
 
 
-async def test_creating_twice_is_creating_once(node: Node) -> None:
+async def test_create_is_idempotent(node: ServedApi) -> None:
     first = await node.post(f"{V1}/apps", {"url": URL})
     second = await node.post(f"{V1}/apps", {"url": URL})
     assert first["workflow_id"] == second["workflow_id"] == "import.shop.default"
-    refused = await node.post(f"{V1}/apps", {"url": "https://example.com/team/shop.git"}, status=409)
-    assert refused["code"] == "AlreadyExists"
+    problem = await node.post(f"{V1}/apps", {"url": "https://example.com/team/shop.git"}, status=409)
+    assert problem["code"] == "AlreadyExists"
 
 
-async def test_a_run_is_labelled_for_the_temporal_web_ui(shop: Node) -> None:
+async def test_run_has_search_attributes_and_summary(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
-    seen = await shop.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).describe()
-    assert [seen.typed_search_attributes.get(key) for key in KEYWORDS] == ["shop", "deploy", "here"]
-    assert await seen.static_summary() == "deploy shop"
+    description = await shop.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).describe()
+    assert [description.typed_search_attributes.get(key) for key in KEYWORDS] == ["shop", "deploy", "here"]
+    assert await description.static_summary() == "deploy shop"
 
 
-async def test_a_second_change_is_refused_with_the_way_to_the_first(shop: Node) -> None:
+async def test_second_change_is_rejected_with_link_to_first(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
     for verb in ("deploy", "stop", "retry", "start"):
-        refused = await shop.post(f"{V1}/apps/shop/{verb}", status=409)
-        assert refused["code"] == "ChangeInProgress"
-        assert refused["where"] == f"change.shop/{run['run_id']}"
-        assert "iarnet cancel shop" in refused["hint"]
-        assert run["run_id"] in refused["hint"]
+        problem = await shop.post(f"{V1}/apps/shop/{verb}", status=409)
+        assert problem["code"] == "ChangeInProgress"
+        assert problem["where"] == f"change.shop/{run['run_id']}"
+        assert "iarnet cancel shop" in problem["hint"]
+        assert run["run_id"] in problem["hint"]
     deleted = await shop.http.delete(f"{V1}/apps/shop")
     assert (deleted.status_code, deleted.json()["code"]) == (409, "ChangeInProgress")
     await shop.go(run)
     assert (await shop.end(run))["progress"]["status"] == "succeeded"
 
 
-async def test_a_change_that_is_recorded_as_ended_is_waited_for(shop: Node) -> None:
+async def test_waits_for_closing_run_of_finished_deployment(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
-    told = (data["deployment_id"] async for _, data in shop.messages(f"{run['follow']}/events"))
-    begun = await anext(id async for id in told if id)
-    await shop.store.facts.finish(begun, "succeeded", Progress(app="shop", status="succeeded"), None)
+    received = (data["deployment_id"] async for _, data in shop.messages(f"{run['follow']}/events"))
+    deployment = await anext(id async for id in received if id)
+    await shop.store.deployments.finish(
+        deployment, "succeeded", DeploymentProgress(app="shop", status="succeeded"), None
+    )
     following = asyncio.create_task(shop.post(f"{V1}/apps/shop/stop"))
     await asyncio.wait([following], timeout=0.2)
     assert not following.done()
@@ -430,12 +438,12 @@ async def test_a_change_that_is_recorded_as_ended_is_waited_for(shop: Node) -> N
     assert (await shop.end(after))["progress"]["status"] == "succeeded"
 
 
-async def test_two_changes_at_the_same_moment_are_one_change(shop: Node) -> None:
-    answers = await asyncio.gather(*(shop.http.post(f"{V1}/apps/shop/deploy", json={}) for _ in range(8)))
-    assert sorted(answer.status_code for answer in answers) == [202] + [409] * 7
+async def test_only_one_concurrent_change_starts(shop: ServedApi) -> None:
+    responses = await asyncio.gather(*(shop.http.post(f"{V1}/apps/shop/deploy", json={}) for _ in range(8)))
+    assert sorted(response.status_code for response in responses) == [202] + [409] * 7
 
 
-async def test_following_tells_each_change_of_the_progress_and_the_end(shop: Node) -> None:
+async def test_follow_streams_progress_and_result(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
     handle = shop.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"])
     phases = []
@@ -453,7 +461,7 @@ async def test_following_tells_each_change_of_the_progress_and_the_end(shop: Nod
     assert await shop.get(run["follow"]) == data["progress"]
 
 
-async def test_a_run_goes_on_when_nobody_looks_any_more(shop: Node) -> None:
+async def test_run_continues_after_client_disconnects(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
     async for name, _ in shop.messages(run["follow"] + "/events"):
         assert name == "progress"
@@ -462,8 +470,8 @@ async def test_a_run_goes_on_when_nobody_looks_any_more(shop: Node) -> None:
     assert (await shop.end(run))["progress"]["status"] == "succeeded"
 
 
-async def test_a_failure_says_what_failed_and_with_which_last_lines(shop: Node) -> None:
-    run = await shop.post(f"{V1}/apps/shop/fork", {"settings": {"web.env.BREAK": "1"}})
+async def test_failure_reports_component_and_log_tail(shop: ServedApi) -> None:
+    run = await shop.post(f"{V1}/apps/shop/retry", {"settings": {"web.env.BREAK": "1"}})
     await shop.go(run)
     done = await shop.end(run)
     failure = done["progress"]["failure"]
@@ -472,7 +480,7 @@ async def test_a_failure_says_what_failed_and_with_which_last_lines(shop: Node) 
     assert (await shop.get(run["follow"]))["failure"] == failure
 
 
-async def test_cancelling_ends_the_change(shop: Node) -> None:
+async def test_cancelling_ends_the_change(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/deploy")
     cancelled = await shop.post(f"{V1}/apps/shop/cancel")
     assert cancelled["run_id"] == run["run_id"]
@@ -482,7 +490,7 @@ async def test_cancelling_ends_the_change(shop: Node) -> None:
 
 
 @pytest.mark.parametrize(
-    ("verb", "body", "kind", "asked"),
+    ("verb", "body", "kind", "expected"),
     [
         (
             "deploy",
@@ -493,13 +501,13 @@ async def test_cancelling_ends_the_change(shop: Node) -> None:
         ("deploy", {"fetch": False, "on_failure": "hold"}, "DeployApp", {"fetch": False, "on_failure": "hold"}),
         ("stop", {}, "StopApp", {"cause": "stop", "fetch": False}),
         ("start", {}, "DeployApp", {"cause": "start", "fetch": False, "revision": 2}),
-        # The last change of this shop wanted its old revision.
+        # The shop's last request specified revision 1.
         ("retry", {}, "DeployApp", {"cause": "retry", "revision": 1}),
         (
-            "fork",
+            "retry",
             {"secrets": {"web.env.KEY": "shop/key"}},
             "DeployApp",
-            {"cause": "fork", "fetch": False, "secrets": {"web.env.KEY": "shop/key"}, "revision": 1},
+            {"cause": "retry", "fetch": False, "secrets": {"web.env.KEY": "shop/key"}, "revision": 1},
         ),
         ("rollback", {}, "DeployApp", {"cause": "rollback", "fetch": False, "revision": 1}),
         ("rollback", {"revision": 2}, "DeployApp", {"cause": "rollback", "fetch": False, "revision": 2}),
@@ -516,46 +524,49 @@ async def test_cancelling_ends_the_change(shop: Node) -> None:
         ),
     ],
 )
-async def test_each_verb_asks_for_its_change(
-    shop: Node, verb: str, body: dict[str, Any], kind: str, asked: dict[str, Any]
+async def test_each_route_requests_its_change(
+    shop: ServedApi, verb: str, body: dict[str, Any], kind: str, expected: dict[str, Any]
 ) -> None:
     await shop.secrets.put("shop/key", "value")
     run = await shop.post(f"{V1}/apps/shop/{verb}", body)
     assert run["workflow_id"] == "change.shop"
-    seen = await shop.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).describe()
-    assert seen.workflow_type == kind
-    assert await shop.asked(run) == {"app": "shop"} | asked
+    description = await shop.temporal.get_workflow_handle(run["workflow_id"], run_id=run["run_id"]).describe()
+    assert description.workflow_type == kind
+    assert await shop.finish_and_get_request(run) == {"app": "shop"} | expected
 
 
-@pytest.mark.parametrize(("query", "asked"), [("", {}), ("?keep_data=false", {"keep_data": False})])
-async def test_deleting_keeps_the_data_unless_told_otherwise(shop: Node, query: str, asked: dict[str, Any]) -> None:
-    answer = await shop.http.delete(f"{V1}/apps/shop{query}")
-    assert answer.status_code == 202
-    assert await shop.asked(answer.json()) == {"app": "shop", "cause": "delete", "fetch": False} | asked
+@pytest.mark.parametrize(("query", "expected"), [("", {}), ("?keep_data=false", {"keep_data": False})])
+async def test_delete_keeps_data_by_default(shop: ServedApi, query: str, expected: dict[str, Any]) -> None:
+    response = await shop.http.delete(f"{V1}/apps/shop{query}")
+    assert response.status_code == 202
+    assert (
+        await shop.finish_and_get_request(response.json())
+        == {"app": "shop", "cause": "delete", "fetch": False} | expected
+    )
 
 
-async def test_a_plan_is_answered_and_its_refusal_too(shop: Node) -> None:
+async def test_plan_returns_result_or_error(shop: ServedApi) -> None:
     plan = await shop.post(f"{V1}/apps/shop/plan", {"components": ["web"]}, status=200)
     assert (plan["revision"], plan["notes"]) == (1, ["web"])
     await shop.store.apps.create("empty", GitSource(url=URL))
-    refused = await shop.post(f"{V1}/apps/empty/plan", status=422)
-    assert (refused["code"], refused["where"], refused["hint"]) == ("NothingToRun", "/", "add a Dockerfile")
+    problem = await shop.post(f"{V1}/apps/empty/plan", status=422)
+    assert (problem["code"], problem["where"], problem["hint"]) == ("NothingToRun", "/", "add a Dockerfile")
 
 
-async def test_restarting_tells_the_watch(shop: Node) -> None:
-    refused = await shop.post(f"{V1}/apps/shop/restart", status=409)
-    assert refused["code"] == "Conflict"
+async def test_restart_updates_health_watch(shop: ServedApi) -> None:
+    problem = await shop.post(f"{V1}/apps/shop/restart", status=409)
+    assert problem["code"] == "Conflict"
     watch = await shop.temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=QUEUE)
-    refused = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"}, status=409)
-    assert refused["detail"] == "web of shop does not run"
-    await shop.store.instances.intend(values.spec(), "memory")
-    await shop.store.instances.record(await shop.memory.deploy(values.spec()))
+    problem = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"}, status=409)
+    assert problem["detail"] == "Component shop/web is not running."
+    await shop.store.instances.record_intent(builders.spec(), "memory")
+    await shop.store.instances.record(await shop.memory.deploy(builders.spec()))
     run = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"})
     assert run["workflow_id"] == "watch.shop"
     assert await watch.result() == ["web"]
 
 
-async def test_the_documented_way_from_a_repository_to_a_deployment(node: Node) -> None:
+async def test_compat_api_deploys_repository(node: ServedApi) -> None:
     created = await node.post("/application/apps", {"name": "My Web App", "git_url": URL, "branch": "main"})
     assert (created["id"], created["name"], created["status"]) == ("my-web-app", "My Web App", "idle")
     app = "/application/apps/my-web-app"
@@ -567,10 +578,10 @@ async def test_the_documented_way_from_a_repository_to_a_deployment(node: Node) 
     assert analysis["dag"] == {"edges": [{"from": "web", "to": "db", "type": "tcp"}]}
     run = await node.post(f"{app}/deploy-components", {"components": ["web", "db"]})
     assert run["workflow_id"] == "change.my-web-app"
-    assert (await node.asked(run))["components"] == ["web", "db"]
+    assert (await node.finish_and_get_request(run))["components"] == ["web", "db"]
 
 
-async def test_importing_another_ref_changes_the_apps_own(shop: Node) -> None:
+async def test_import_of_other_ref_updates_app(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/import", {"ref": "v2"})
     assert run["workflow_id"] == "import.shop.v2"
     assert (await shop.end(run))["result"]["commit"] == COMMIT
@@ -581,29 +592,29 @@ async def test_importing_another_ref_changes_the_apps_own(shop: Node) -> None:
 
 
 @pytest.mark.parametrize("path", ["change.shop/none", "change.absent/x", "shop/x", "evil.shop/x", "change./x"])
-async def test_a_run_that_never_was_is_not_found(shop: Node, path: str) -> None:
+async def test_unknown_run_is_not_found(shop: ServedApi, path: str) -> None:
     assert (await shop.get(f"{V1}/runs/{path}", status=404))["code"] == "NotFound"
     assert (await shop.get(f"{V1}/runs/{path}/events", status=404))["code"] == "NotFound"
 
 
-async def test_a_run_that_temporal_has_forgotten_is_told_from_the_store(shop: Node) -> None:
+async def test_expired_run_is_read_from_store(shop: ServedApi) -> None:
     found = await shop.get(f"{V1}/runs/change.shop/old")
     assert (found["status"], found["deployment_id"], found["revision"]) == ("succeeded", "shop.1", 1)
 
 
-async def test_events_are_followed_as_they_happen_and_from_where_one_left(shop: Node) -> None:
+async def test_follows_and_resumes_events(shop: ServedApi) -> None:
     async def happen(message: str) -> None:
-        event = Event(time=datetime.now(UTC), app="shop", kind="test", message=message)
-        await shop.store.facts.add_event(event)
+        event = AppEvent(time=datetime.now(UTC), app="shop", kind="test", message=message)
+        await shop.store.events.add(event)
 
     await happen("first")
-    told = []
+    received = []
     async for name, data in shop.messages(f"{V1}/apps/shop/events?follow=true"):
-        told.append((name, data["message"]))
-        if len(told) == 2:
+        received.append((name, data["message"]))
+        if len(received) == 2:
             break
         await happen("second")
-    assert told == [("event", "first"), ("event", "second")]
+    assert received == [("event", "first"), ("event", "second")]
     last = (await shop.get(f"{V1}/apps/shop/events"))["events"][0]["id"]
     shop.http.headers["Last-Event-ID"] = str(last)
     async for _, data in shop.messages(f"{V1}/apps/shop/events?follow=true"):
@@ -611,7 +622,7 @@ async def test_events_are_followed_as_they_happen_and_from_where_one_left(shop: 
         break
 
 
-async def test_log_lines_are_followed_through_restarts_and_deployments_until_the_app_stops(shop: Node) -> None:
+async def test_log_lines_are_followed_through_restarts_and_deployments_until_the_app_stops(shop: ServedApi) -> None:
     name, next_name = "iarnet-shop-web-r2-0", "iarnet-shop-web-r3-0"
     epoch = (await shop.store.apps.get("shop")).epoch
     spec = InstanceSpec(
@@ -627,37 +638,43 @@ async def test_log_lines_are_followed_through_restarts_and_deployments_until_the
     )
 
     async def deploy(spec: InstanceSpec) -> None:
-        await shop.store.instances.intend(spec, "memory")
+        await shop.store.instances.record_intent(spec, "memory")
         await shop.store.instances.record(await shop.memory.deploy(spec))
 
     await deploy(spec)
-    shop.memory.say(name, "one")
-    told = []
+    shop.memory.write_log(name, "one")
+    received = []
     async for kind, line in shop.messages(f"{V1}/apps/shop/logs?follow=true&component=web"):
-        told.append((kind, line["component"], line["text"]))
-        if len(told) == 1:
-            shop.memory.say(name, "two")
-        elif len(told) == 2:
+        received.append((kind, line["component"], line["text"]))
+        if len(received) == 1:
+            shop.memory.write_log(name, "two")
+        elif len(received) == 2:
             await shop.memory.restart(name)
-            shop.memory.say(name, "three")
-        elif len(told) == 3:
+            shop.memory.write_log(name, "three")
+        elif len(received) == 3:
             await deploy(spec.model_copy(update={"name": next_name, "revision": 3}))
-            shop.memory.say(next_name, "four")
+            shop.memory.write_log(next_name, "four")
         else:
             for each in (name, next_name):
-                shop.memory.lose(each)
+                shop.memory.remove_externally(each)
             await shop.store.apps.set_status("shop", "stopped")
-    assert told == [("line", "web", text) for text in ("one", "two", "three", "four")]
+    assert received == [("line", "web", text) for text in ("one", "two", "three", "four")]
 
 
-async def test_a_registered_provider_keeps_its_keys_sealed(node: Node) -> None:
+async def test_provider_credentials_are_stored_as_secrets(node: ServedApi) -> None:
     body = {"id": "far", "name": "Far", "type": "docker", "url": "tcp://far:2376"}
-    answer = await node.http.post(f"{V1}/providers", json=body)
-    assert (answer.status_code, answer.json()["health"]["reachable"]) == (201, True)
+    response = await node.http.post(f"{V1}/providers", json=body)
+    assert (response.status_code, response.json()["health"]["reachable"]) == (201, True)
     assert (await node.get(f"{V1}/providers"))["registrations"][0]["id"] == "far"
     assert (await node.http.delete(f"{V1}/providers/far")).status_code == 204
-    documented = {"name": "K8s", "type": "k8s", "host": "k8s", "port": 6443, "config": {"kubeconfig": "sealed-thing"}}
-    await node.post("/resource/providers", documented, status=503)
+    compat_body = {
+        "name": "K8s",
+        "type": "k8s",
+        "host": "k8s",
+        "port": 6443,
+        "config": {"kubeconfig": "sealed-thing"},
+    }
+    await node.post("/resource/providers", compat_body, status=503)
     listed = await node.http.get(f"{V1}/providers")
     assert "sealed-thing" not in listed.text
     assert listed.json()["registrations"][0]["secrets"] == {"kubeconfig": "credentials/provider-k8s/kubeconfig"}

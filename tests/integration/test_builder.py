@@ -1,4 +1,4 @@
-"""Builds on a real engine, from real repositories, on a base image of one megabyte."""
+"""Builds of real repositories on a real engine, with a 1 MB base image."""
 
 import asyncio
 import io
@@ -20,11 +20,11 @@ import pytest_asyncio
 
 from iarnet.builds.docker import DockerBuilder
 from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable, ProviderUnavailable
-from iarnet.models.component import Build
+from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
-from iarnet.sources.git import GitSources
-from tests.conftest import missing
+from iarnet.sources.git import GitSourceStore
+from tests.conftest import skip_missing
 
 pytestmark = pytest.mark.docker
 
@@ -39,39 +39,39 @@ def engine() -> Iterator[docker.APIClient]:
         client = docker.APIClient(base_url=HOST, version="auto")
         client.inspect_image(BASE)
     except docker.errors.DockerException as error:
-        missing(f"a Docker engine with {BASE} ({error})")
+        skip_missing(f"a Docker engine with {BASE} ({error})")
     yield client
     client.close()
 
 
 @dataclass
-class Workshop:
-    """An application with a name of its own, so that tests leave nothing and disturb nobody."""
+class BuildFixture:
+    """A repository and an application with a unique name, so that concurrent tests don't interfere."""
 
     app: str
-    folder: Path
-    sources: GitSources
+    directory: Path
+    sources: GitSourceStore
     engine: docker.APIClient
 
-    def put(self, name: str, content: str, mode: int = 0o644) -> None:
-        path = self.folder / name
+    def write_file(self, name: str, content: str, mode: int = 0o644) -> None:
+        path = self.directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(content)
         path.chmod(mode)
 
-    def builder(self, **more: Any) -> DockerBuilder:
-        return DockerBuilder(HOST, self.sources, clock=lambda: NOW, **more)
+    def builder(self, **options: Any) -> DockerBuilder:
+        return DockerBuilder(HOST, self.sources, clock=lambda: NOW, **options)
 
     async def request(self, builder: DockerBuilder, subdir: str = "", **build: Any) -> BuildRequest:
         await asyncio.to_thread(self._commit)
-        git = GitSource(url=f"file://{self.folder}")
+        git = GitSource(url=f"file://{self.directory}")
         commit = await self.sources.resolve(git)
         tree = (await self.sources.fetch(self.app, git, commit)).tree
-        how = Build(**build)
-        whole = await self.sources.tree(self.app, tree)
-        image = builder.name_image(self.app, whole.subtree(subdir) if subdir else whole, how)
-        whole.close()
-        return BuildRequest(app=self.app, component="web", tree=tree, subdir=subdir, build=how, image=image)
+        spec = BuildSpec(**build)
+        root = await self.sources.tree(self.app, tree)
+        image = builder.image_name_for(self.app, root.subtree(subdir) if subdir else root, spec)
+        root.close()
+        return BuildRequest(app=self.app, component="web", tree=tree, subdir=subdir, build=spec, image=image)
 
     async def build(
         self, builder: DockerBuilder | None = None, lines: list[str] | None = None, **build: Any
@@ -94,26 +94,26 @@ class Workshop:
         return [name for image in found for name in image["RepoTags"] or []]
 
     def _commit(self) -> None:
-        who = ("-c", "user.name=Ada", "-c", "user.email=ada@example.org")
-        for words in (("init", "-q"), ("add", "-A"), (*who, "commit", "-q", "--allow-empty", "-m", "change")):
-            subprocess.run(["git", *words], cwd=self.folder, check=True)
+        identity = ("-c", "user.name=Ada", "-c", "user.email=ada@example.org")
+        for args in (("init", "-q"), ("add", "-A"), (*identity, "commit", "-q", "--allow-empty", "-m", "change")):
+            subprocess.run(["git", *args], cwd=self.directory, check=True)
 
 
 @pytest_asyncio.fixture
-async def shop(tmp_path: Path, engine: docker.APIClient) -> AsyncIterator[Workshop]:
+async def shop(tmp_path: Path, engine: docker.APIClient) -> AsyncIterator[BuildFixture]:
     app = f"t-{uuid.uuid4().hex[:10]}"
     (tmp_path / "repo").mkdir()
-    workshop = Workshop(app, tmp_path / "repo", GitSources(tmp_path / "sources", allow_file=True), engine)
-    yield workshop
-    await workshop.builder().forget(app)
-    assert not workshop.images()
+    test_app = BuildFixture(app, tmp_path / "repo", GitSourceStore(tmp_path / "sources", allow_file=True), engine)
+    yield test_app
+    await test_app.builder().remove_images(app)
+    assert not test_app.images()
 
 
-# What fails
+# Failed builds.
 
 
-async def test_a_failing_step_says_which_and_what_it_printed(shop: Workshop) -> None:
-    shop.put(
+async def test_failed_step_is_reported_with_its_output(shop: BuildFixture) -> None:
+    shop.write_file(
         "Dockerfile", f"FROM {BASE}\nRUN echo one\nRUN echo before; printf '\\033[31mred\\033[0m\\n' >&2; exit 3\n"
     )
     with pytest.raises(BuildFailed) as error:
@@ -135,8 +135,8 @@ async def test_a_failing_step_says_which_and_what_it_printed(shop: Workshop) -> 
         ("RUN --mount=type=secret,id=x,required=true true", "build argument"),
     ],
 )
-async def test_a_failure_says_what_to_do(shop: Workshop, text: str, hint: str) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\n{text}\n")
+async def test_failure_has_matching_hint(shop: BuildFixture, text: str, hint: str) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\n{text}\n")
     with pytest.raises(BuildFailed) as error:
         await shop.build(dockerfile="Dockerfile")
     assert hint in error.value.hint, error.value.details()
@@ -145,51 +145,51 @@ async def test_a_failure_says_what_to_do(shop: Workshop, text: str, hint: str) -
 @pytest.mark.parametrize(
     ("text", "where"), [("FROM busybox\nFOO bar\n", "Dockerfile:2"), ("", "Dockerfile"), ("RUN x\n", "Dockerfile")]
 )
-async def test_text_that_is_no_dockerfile(shop: Workshop, text: str, where: str) -> None:
-    shop.put("Dockerfile", text)
+async def test_rejects_invalid_dockerfile(shop: BuildFixture, text: str, where: str) -> None:
+    shop.write_file("Dockerfile", text)
     with pytest.raises(BuildFailed) as error:
         await shop.build(dockerfile="Dockerfile")
     assert error.value.where == where
 
 
-async def test_a_base_image_that_can_not_be_had(shop: Workshop) -> None:
-    shop.put("Dockerfile", "FROM nowhere.invalid/none:1\n")
+async def test_missing_base_image_raises_image_unavailable(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", "FROM nowhere.invalid/none:1\n")
     with pytest.raises(ImageUnavailable, match=r"nowhere\.invalid/none:1") as error:
         await shop.build(dockerfile="Dockerfile")
     assert "builds.base_images" in error.value.hint
 
 
-async def test_no_dockerfile_and_no_target(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\n")
-    with pytest.raises(BuildFailed, match="no file"):
+async def test_missing_dockerfile_or_target_fails(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\n")
+    with pytest.raises(BuildFailed, match="was not found in the repository"):
         await shop.build(dockerfile="docker/Dockerfile")
     with pytest.raises(BuildFailed, match="production"):
         await shop.build(dockerfile="Dockerfile", target="production")
 
 
-async def test_a_dockerfile_that_is_a_link_out_of_the_repository(shop: Workshop) -> None:
-    (shop.folder / "Dockerfile").symlink_to("/etc/passwd")
-    with pytest.raises(BuildFailed, match="no file"):
+async def test_rejects_dockerfile_symlink_out_of_repository(shop: BuildFixture) -> None:
+    (shop.directory / "Dockerfile").symlink_to("/etc/passwd")
+    with pytest.raises(BuildFailed, match="was not found in the repository"):
         await shop.build(dockerfile="Dockerfile")
 
 
-async def test_no_engine(shop: Workshop, tmp_path: Path) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\n")
+async def test_unreachable_engine_raises_provider_unavailable(shop: BuildFixture, tmp_path: Path) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\n")
     builder = DockerBuilder(f"unix://{tmp_path}/none.sock", shop.sources, clock=lambda: NOW)
     with pytest.raises(ProviderUnavailable):
         await shop.build(builder, dockerfile="Dockerfile")
 
 
-async def test_a_build_that_takes_too_long_ends(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN sleep 987\n")
-    with pytest.raises(BuildFailed, match="not built after 3 s") as error:
+async def test_build_times_out(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN sleep 987\n")
+    with pytest.raises(BuildFailed, match="timed out after 3 s") as error:
         await shop.build(shop.builder(timeout_s=3), dockerfile="Dockerfile")
     assert "sleep 987" in error.value.message
-    await _gone(shop.engine, "sleep 987")
+    await _wait_for_exit(shop.engine, "sleep 987")
 
 
-async def test_cancelling_ends_the_build_on_the_engine(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN echo here && sleep 876\n")
+async def test_cancelling_ends_the_build_on_the_engine(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo here && sleep 876\n")
     reached = asyncio.Event()
     builder = shop.builder()
     request = await shop.request(builder, dockerfile="Dockerfile")
@@ -199,16 +199,16 @@ async def test_cancelling_ends_the_build_on_the_engine(shop: Workshop) -> None:
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
-    await _gone(shop.engine, "sleep 876")
+    await _wait_for_exit(shop.engine, "sleep 876")
     assert not shop.images()
 
 
-# What works
+# Successful builds.
 
 
-async def test_a_build_its_labels_and_its_lines(shop: Workshop) -> None:
-    shop.put("Dockerfile", f'FROM {BASE}\nCOPY . /app\nRUN echo {shop.app}\nCMD ["cat", "/app/word.txt"]\n')
-    shop.put("word.txt", "hello\n")
+async def test_build_returns_labeled_image_and_log(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f'FROM {BASE}\nCOPY . /app\nRUN echo {shop.app}\nCMD ["cat", "/app/word.txt"]\n')
+    shop.write_file("word.txt", "hello\n")
     lines: list[str] = []
     result = await shop.build(lines=lines, dockerfile="Dockerfile")
     assert not result.cached
@@ -223,29 +223,29 @@ async def test_a_build_its_labels_and_its_lines(shop: Workshop) -> None:
     assert sorted(shop.run(result.image, "ls", "/app").split()) == ["Dockerfile", "word.txt"]
 
 
-async def test_what_has_not_changed_is_not_built_again(shop: Workshop) -> None:
-    shop.put("web/Dockerfile", f"FROM {BASE}\nCOPY . /app\n")
+async def test_unchanged_context_is_not_rebuilt(shop: BuildFixture) -> None:
+    shop.write_file("web/Dockerfile", f"FROM {BASE}\nCOPY . /app\n")
     first = await shop.build(context="web", dockerfile="web/Dockerfile")
-    shop.put("api/main.py", "1")
+    shop.write_file("api/main.py", "1")
     again = await shop.build(context="web", dockerfile="web/Dockerfile")
     assert again == first.model_copy(update={"cached": True, "duration_s": 0, "log": ()})
-    shop.put("web/word.txt", "2")
+    shop.write_file("web/word.txt", "2")
     changed = await shop.build(context="web", dockerfile="web/Dockerfile")
     assert not changed.cached
     assert changed.image != first.image
 
 
-async def test_a_dockerfile_outside_of_the_context_counts(shop: Workshop) -> None:
-    shop.put("docker/web.Dockerfile", f"FROM {BASE}\nCMD echo one\n")
-    shop.put("web/x", "x")
+async def test_dockerfile_outside_context_affects_tag(shop: BuildFixture) -> None:
+    shop.write_file("docker/web.Dockerfile", f"FROM {BASE}\nCMD echo one\n")
+    shop.write_file("web/x", "x")
     first = await shop.build(context="web", dockerfile="docker/web.Dockerfile")
-    shop.put("docker/web.Dockerfile", f"FROM {BASE}\nCMD echo two\n")
+    shop.write_file("docker/web.Dockerfile", f"FROM {BASE}\nCMD echo two\n")
     second = await shop.build(context="web", dockerfile="docker/web.Dockerfile")
     assert (shop.run(first.image), shop.run(second.image)) == ("one\n", "two\n")
 
 
-async def test_an_image_of_this_name_that_is_not_ours_is_not_taken(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nCMD echo ours\n")
+async def test_rebuilds_unlabeled_image_with_same_tag(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCMD echo ours\n")
     builder = shop.builder()
     request = await shop.request(builder, dockerfile="Dockerfile")
     name, tag = request.image.split(":")
@@ -255,25 +255,25 @@ async def test_an_image_of_this_name_that_is_not_ours_is_not_taken(shop: Worksho
     assert shop.run(request.image) == "ours\n"
 
 
-async def test_two_at_once_build_once(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN echo {uuid.uuid4()}\n")
+async def test_concurrent_requests_build_once(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo {uuid.uuid4()}\n")
     builder = shop.builder()
     request = await shop.request(builder, dockerfile="Dockerfile")
     results = await asyncio.gather(*(builder.build(request, lambda line: None) for _ in range(3)))
     assert sorted(r.cached for r in results) == [False, True, True]
 
 
-async def test_a_generated_recipe_in_a_folder_of_a_folder(shop: Workshop) -> None:
-    shop.put("apps/shop/web/word.txt", "deep")
+async def test_builds_generated_dockerfile_in_nested_directory(shop: BuildFixture) -> None:
+    shop.write_file("apps/shop/web/word.txt", "deep")
     builder = shop.builder()
-    recipe = f"FROM {BASE}\nCOPY word.txt /word.txt\nCMD cat /word.txt\n"
-    request = await shop.request(builder, subdir="apps/shop", context="web", dockerfile_inline=recipe)
+    dockerfile = f"FROM {BASE}\nCOPY word.txt /word.txt\nCMD cat /word.txt\n"
+    request = await shop.request(builder, subdir="apps/shop", context="web", dockerfile_inline=dockerfile)
     result = await builder.build(request, lambda line: None)
     assert shop.run(result.image) == "deep"
 
 
-async def test_targets_and_arguments(shop: Workshop) -> None:
-    shop.put(
+async def test_targets_and_arguments(shop: BuildFixture) -> None:
+    shop.write_file(
         "Dockerfile",
         f"ARG BASE={BASE}\nFROM $BASE AS one\nARG WORD=none\nARG TARGETARCH\nARG SITE\n"
         'RUN echo "$WORD $SITE ${TARGETARCH:+arch}" > /word\nCMD cat /word\nFROM one AS two\nCMD echo two\n',
@@ -285,11 +285,11 @@ async def test_targets_and_arguments(shop: Workshop) -> None:
     assert not [line for line in lines if "not consumed" in line]
 
 
-async def test_what_a_dockerignore_leaves_out(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
+async def test_applies_dockerignore(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
     for name in ("a.log", "keep.log", "node_modules/x/y.js", "src/secret/key", "src/secret/public", "src/main"):
-        shop.put(name, "x")
-    shop.put(
+        shop.write_file(name, "x")
+    shop.write_file(
         ".dockerignore", "# comment\n*.log\n!keep.log\n/node_modules/\nsrc/secret\n!src/secret/public\nDockerfile\n"
     )
     result = await shop.build(dockerfile="Dockerfile")
@@ -297,22 +297,22 @@ async def test_what_a_dockerignore_leaves_out(shop: Workshop) -> None:
     assert found == {"/app/keep.log", "/app/src/secret/public", "/app/src/main", "/app/.iarnet.Dockerfile"}
 
 
-async def test_a_dockerignore_of_one_dockerfile_wins(shop: Workshop) -> None:
-    shop.put("web.Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
-    shop.put("a", "x")
-    shop.put("b", "x")
-    shop.put(".dockerignore", "a\n")
-    shop.put("web.Dockerfile.dockerignore", "*\n!a\n")
+async def test_dockerfile_specific_ignore_file_takes_precedence(shop: BuildFixture) -> None:
+    shop.write_file("web.Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD find /app -type f\n")
+    shop.write_file("a", "x")
+    shop.write_file("b", "x")
+    shop.write_file(".dockerignore", "a\n")
+    shop.write_file("web.Dockerfile.dockerignore", "*\n!a\n")
     result = await shop.build(dockerfile="web.Dockerfile")
     assert set(shop.run(result.image).split()) == {"/app/a", "/app/.iarnet.Dockerfile"}
 
 
-async def test_files_keep_their_rights_and_get_the_time_when_they_were_new(shop: Workshop) -> None:
-    shop.put("run.sh", "#!/bin/sh\necho ran\n", mode=0o755)
-    shop.put("plain", "x")
-    (shop.folder / "link").symlink_to("run.sh")
-    (shop.folder / "out").symlink_to("/etc/passwd")
-    shop.put("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD /app/link\n")
+async def test_files_keep_mode_and_get_build_time(shop: BuildFixture) -> None:
+    shop.write_file("run.sh", "#!/bin/sh\necho ran\n", mode=0o755)
+    shop.write_file("plain", "x")
+    (shop.directory / "link").symlink_to("run.sh")
+    (shop.directory / "out").symlink_to("/etc/passwd")
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD /app/link\n")
     result = await shop.build(dockerfile="Dockerfile")
     assert shop.run(result.image) == "ran\n"
     facts = shop.run(result.image, "stat", "-c", "%a %Y", "/app/run.sh", "/app/plain")
@@ -320,8 +320,8 @@ async def test_files_keep_their_rights_and_get_the_time_when_they_were_new(shop:
     assert "out" not in shop.run(result.image, "ls", "/app").split()
 
 
-async def test_base_images_can_be_replaced(shop: Workshop) -> None:
-    shop.put(
+async def test_base_images_can_be_replaced(shop: BuildFixture) -> None:
+    shop.write_file(
         "Dockerfile",
         "FROM --platform=$BUILDPLATFORM company/base:7 AS base\nFROM base\n"
         "COPY --link --from=company/tools /bin/busybox /tool\nRUN --mount=type=cache,target=/c true\nCMD echo fine\n",
@@ -330,10 +330,10 @@ async def test_base_images_can_be_replaced(shop: Workshop) -> None:
     assert shop.run((await shop.build(builder, dockerfile="Dockerfile")).image) == "fine\n"
 
 
-async def test_what_dockerfiles_ask_of_buildkit(shop: Workshop) -> None:
-    """As `docker init` writes them."""
-    shop.put("word.txt", "hello\n")
-    shop.put(
+async def test_supports_common_buildkit_features(shop: BuildFixture) -> None:
+    """These are the features that `docker init` uses."""
+    shop.write_file("word.txt", "hello\n")
+    shop.write_file(
         "Dockerfile",
         f"# syntax=docker/dockerfile:1\nFROM --platform=$BUILDPLATFORM {BASE}\n"
         "RUN --mount=type=cache,target=/c --mount=type=bind,source=word.txt,target=word.txt cat word.txt > /one\n"
@@ -343,39 +343,39 @@ async def test_what_dockerfiles_ask_of_buildkit(shop: Workshop) -> None:
     assert shop.run((await shop.build(dockerfile="Dockerfile")).image) == "hello\nhello\n700\n"
 
 
-async def test_cached_folders_are_an_application_s_own(shop: Workshop, tmp_path: Path) -> None:
-    theirs = Workshop(f"{shop.app}-other", shop.folder, shop.sources, shop.engine)
-    for workshop, word in ((shop, "ours"), (theirs, "theirs"), (shop, "again")):
-        say = f"RUN --mount=type=cache,target=/c echo {word} >> /c/words && cp /c/words /words"
-        shop.put("Dockerfile", f"FROM {BASE}\n{say}\nCMD cat /words\n")
-        built = await workshop.build(dockerfile="Dockerfile", args={"BUILDKIT_CACHE_MOUNT_NS": "mine"})
-        assert workshop.run(built.image) == ("ours\nagain\n" if word == "again" else f"{word}\n")
-    await theirs.builder().forget(theirs.app)
+async def test_cache_mounts_are_private_to_application(shop: BuildFixture, tmp_path: Path) -> None:
+    other = BuildFixture(f"{shop.app}-other", shop.directory, shop.sources, shop.engine)
+    for test_app, word in ((shop, "ours"), (other, "theirs"), (shop, "again")):
+        step = f"RUN --mount=type=cache,target=/c echo {word} >> /c/words && cp /c/words /words"
+        shop.write_file("Dockerfile", f"FROM {BASE}\n{step}\nCMD cat /words\n")
+        built = await test_app.build(dockerfile="Dockerfile", args={"BUILDKIT_CACHE_MOUNT_NS": "mine"})
+        assert test_app.run(built.image) == ("ours\nagain\n" if word == "again" else f"{word}\n")
+    await other.builder().remove_images(other.app)
 
 
-async def test_a_dockerfile_does_not_get_the_network_of_the_host(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN --network=host true\n")
+async def test_rejects_host_network_in_dockerfile(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN --network=host true\n")
     with pytest.raises(BuildFailed, match="network"):
         await shop.build(dockerfile="Dockerfile")
 
 
-async def test_here_documents(shop: Workshop) -> None:
-    shop.put(
+async def test_supports_heredocs(shop: BuildFixture) -> None:
+    shop.write_file(
         "Dockerfile", f'FROM {BASE}\nRUN <<EOF\nset -e\necho "one" > /word\necho two >> /word\nEOF\nCMD cat /word\n'
     )
     assert shop.run((await shop.build(dockerfile="Dockerfile")).image) == "one\ntwo\n"
 
 
-async def test_the_network_of_steps(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN ls /sys/class/net > /nets\nCMD cat /nets\n")
+async def test_applies_network_mode_to_steps(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN ls /sys/class/net > /nets\nCMD cat /nets\n")
     result = await shop.build(shop.builder(network="none"), dockerfile="Dockerfile")
     assert shop.run(result.image).split() == ["lo"]
 
 
-async def test_a_ca_bundle_and_a_proxy_are_there_while_building(shop: Workshop, tmp_path: Path) -> None:
+async def test_ca_bundle_and_proxy_apply_only_during_build(shop: BuildFixture, tmp_path: Path) -> None:
     bundle = tmp_path / "ca.pem"
     bundle.write_text("a certificate\n")
-    shop.put(
+    shop.write_file(
         "Dockerfile",
         f"FROM {BASE} AS one\nRUN cat $SSL_CERT_FILE > /seen\nFROM one\nUSER nobody\n"
         'RUN cat $PIP_CERT && test "$HTTPS_PROXY" = http://proxy:3128\n'
@@ -385,8 +385,8 @@ async def test_a_ca_bundle_and_a_proxy_are_there_while_building(shop: Workshop, 
     assert shop.run((await shop.build(builder, dockerfile="Dockerfile")).image).strip() == "a certificate"
 
 
-async def test_lines_are_redacted(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN echo the word is sesame; exit 1\n")
+async def test_lines_are_redacted(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN echo the word is sesame; exit 1\n")
     lines: list[str] = []
     builder = shop.builder(redact=lambda text: text.replace("sesame", "***"))
     with pytest.raises(BuildFailed) as error:
@@ -398,49 +398,47 @@ async def test_lines_are_redacted(shop: Workshop) -> None:
 # Images
 
 
-async def test_export(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nCMD true\n")
+async def test_export(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCMD true\n")
     builder = shop.builder()
     result = await shop.build(builder, dockerfile="Dockerfile")
-    assert await builder.has(result.image)
-    archive = b"".join([chunk async for chunk in builder.export(result.image)])
+    assert await builder.has_image(result.image)
+    archive = b"".join([chunk async for chunk in builder.export_image(result.image)])
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         manifest = tar.extractfile("manifest.json")
         assert manifest is not None
         assert json.loads(manifest.read())[0]["RepoTags"] == [result.image]
-    assert not await builder.has("iarnet/none:1")
+    assert not await builder.has_image("iarnet/none:1")
     with pytest.raises(ImageUnavailable):
-        await anext(builder.export("iarnet/none:1"))
+        await anext(builder.export_image("iarnet/none:1"))
 
 
-async def test_forget_leaves_what_is_used(shop: Workshop) -> None:
-    shop.put("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD sleep 60\n")
+async def test_remove_images_keeps_images_in_use(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY . /app\nCMD sleep 60\n")
     builder = shop.builder()
     used = await shop.build(builder, dockerfile="Dockerfile")
-    shop.put("more", "x")
+    shop.write_file("more", "x")
     await shop.build(builder, dockerfile="Dockerfile")
     container = shop.engine.create_container(used.image)["Id"]
     shop.engine.start(container)
     try:
-        await builder.forget(shop.app)
+        await builder.remove_images(shop.app)
         assert shop.images() == [used.image]
     finally:
         shop.engine.remove_container(container, force=True)
 
 
-async def test_nothing_of_a_build_stays_in_the_temporary_folder(
-    shop: Workshop, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_leaves_no_temporary_files(shop: BuildFixture, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     scratch = tmp_path / "scratch"
     scratch.mkdir()
     monkeypatch.setattr("tempfile.tempdir", str(scratch))
-    shop.put("Dockerfile", f"FROM {BASE}\nRUN false\n")
+    shop.write_file("Dockerfile", f"FROM {BASE}\nRUN false\n")
     with pytest.raises(IarnetError):
         await shop.build(dockerfile="Dockerfile")
     assert not list(scratch.iterdir())
 
 
-async def _gone(engine: docker.APIClient, command: str) -> None:
+async def _wait_for_exit(engine: docker.APIClient, command: str) -> None:
     """Wait until no container runs the command."""
 
     def running() -> bool:
@@ -451,15 +449,15 @@ async def _gone(engine: docker.APIClient, command: str) -> None:
             await asyncio.sleep(0.1)
 
 
-async def test_what_is_added_lies_over_what_is_built(shop: Workshop) -> None:
-    """Also what the build ignores, and what lies outside of its context."""
-    shop.put(
+async def test_overlay_is_added_on_top_of_built_image(shop: BuildFixture) -> None:
+    """An overlay includes ignored files and files outside the build context."""
+    shop.write_file(
         "app/Dockerfile", f'FROM {BASE}\nCOPY . /srv\nUSER 1000\nWORKDIR /srv\nCMD ["cat", "own", "conf", "[a]"]\n'
     )
-    shop.put("app/own", "own\n")
-    shop.put("app/.dockerignore", "conf\n")
-    shop.put("app/conf", "ignored\n")
-    shop.put("more/[a]", "outside\n")
+    shop.write_file("app/own", "own\n")
+    shop.write_file("app/.dockerignore", "conf\n")
+    shop.write_file("app/conf", "ignored\n")
+    shop.write_file("more/[a]", "outside\n")
     request = await shop.request(
         shop.builder(),
         context="app",
@@ -468,7 +466,7 @@ async def test_what_is_added_lies_over_what_is_built(shop: Workshop) -> None:
     )
     built = await shop.builder().build(request, [].append)
     assert shop.run(built.image) == "own\nignored\noutside\n"
-    shop.put("more/[a]", "changed\n")
+    shop.write_file("more/[a]", "changed\n")
     again = await shop.request(
         shop.builder(),
         context="app",

@@ -1,4 +1,4 @@
-"""Subnets of applications on a machine whose own interfaces have addresses in the pool."""
+"""Application networks, including on a machine whose own interfaces have addresses in the pool."""
 
 import asyncio
 import json
@@ -16,26 +16,26 @@ import psutil
 import pytest
 from docker.types import IPAMConfig, IPAMPool
 
+from iarnet.docker_engine.connection import EngineConnection
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
-from iarnet.monitoring.address_repair import Addresses
-from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.network import candidates
+from iarnet.monitoring.address_repair import ServiceAddressRepairer
+from iarnet.providers.docker.network import free_subnets
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.spec import OWNER
-from tests.conftest import missing
-from tests.contract.docker_engine import prune_networks, said
-from tests.contract.provider_worlds import (
+from iarnet.providers.docker.spec import OWNER_LABEL
+from tests.conftest import skip_missing
+from tests.contract.docker_engine import exec_output, prune_networks
+from tests.contract.provider_harness import (
     PORT,
-    WITHIN_S,
-    DockerWorld,
+    TIMEOUT_S,
+    DockerHarness,
     PlainSecrets,
-    docker_world,
+    docker_harness,
     eventually,
-    spec_of,
+    instance_spec,
 )
 from tests.integration.remote_engine import relay
 from tests.stores import new_store
@@ -43,13 +43,13 @@ from tests.stores import new_store
 pytestmark = pytest.mark.docker
 
 POOL = "10.210.0.0/16"
-HTTP = HealthCheck(type="http", port=PORT, timeout_s=WITHIN_S)
+HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 
 _ALIAS = "iarnet-test-of-"
 
 
-def _left_bridge() -> str:
-    """As a bridge that an ended engine left."""
+def _stale_bridge() -> str:
+    """Return the name of a bridge that a stopped engine could have left behind."""
     return f"br-{uuid.uuid4().hex[:12]}"
 
 
@@ -57,188 +57,190 @@ def _other_interface() -> str:
     return f"vm-{uuid.uuid4().hex[:8]}"
 
 
-in_the_way = pytest.mark.parametrize("interface", [_left_bridge, _other_interface])
+conflicting_interfaces = pytest.mark.parametrize("interface", [_stale_bridge, _other_interface])
 
 
 @pytest.fixture(scope="module")
-def may_make_interfaces() -> None:
+def can_create_interfaces() -> None:
     if os.geteuid() != 0 or not shutil.which("ip"):
-        missing("the right to make interfaces (root, with iproute2)")
-    _remove_forgotten()
+        skip_missing("permission to create interfaces (root, with iproute2)")
+    _remove_leftover_interfaces()
 
 
 @pytest.fixture
-async def world(may_make_interfaces: None) -> AsyncIterator[DockerWorld]:
-    async with docker_world() as made:
-        yield made
+async def harness(can_create_interfaces: None) -> AsyncIterator[DockerHarness]:
+    async with docker_harness() as docker:
+        yield docker
 
 
-@in_the_way
-async def test_an_app_gets_a_subnet_that_no_interface_has(world: DockerWorld, interface: Callable[[], str]) -> None:
-    wanted = _first_choice(world)
-    with _interface(interface(), wanted):
-        made = await world.provider.deploy(spec_of(world))
-        subnet = _subnet(world)
+@conflicting_interfaces
+async def test_subnet_avoids_host_interfaces(harness: DockerHarness, interface: Callable[[], str]) -> None:
+    preferred = _preferred_subnet(harness)
+    with _interface(interface(), preferred):
+        deployed = await harness.provider.deploy(instance_spec(harness))
+        subnet = _subnet(harness)
         assert subnet.subnet_of(IPv4Network(POOL))
-        assert not subnet.overlaps(wanted)
-        assert ip_address(made.address or "") in subnet
+        assert not subnet.overlaps(preferred)
+        assert ip_address(deployed.address or "") in subnet
 
-        async def answers() -> bool:
-            return (await world.provider.probe(made.name, HTTP)).ready
+        async def is_ready() -> bool:
+            return (await harness.provider.probe(deployed.name, HTTP)).ready
 
-        await eventually(answers, f"{made.name} is reached at {made.address}")
+        await eventually(is_ready, f"{deployed.name} is reachable at {deployed.address}")
 
 
-@in_the_way
-async def test_a_pool_that_an_interface_takes_has_no_room(world: DockerWorld, interface: Callable[[], str]) -> None:
-    pool = _first_choice(world)
+@conflicting_interfaces
+async def test_pool_covered_by_interface_is_exhausted(harness: DockerHarness, interface: Callable[[], str]) -> None:
+    pool = _preferred_subnet(harness)
     info = ProviderInfo(id="small-pool", name="Docker", type="docker")
     provider = DockerProvider(
-        info, Connection(world.url), owner=world.owner, secrets=PlainSecrets(), network_pool=str(pool)
+        info, EngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), network_pool=str(pool)
     )
-    with _interface(interface(), pool), pytest.raises(InsufficientCapacity, match=str(pool)) as refused:
-        await provider.deploy(spec_of(world))
+    with _interface(interface(), pool), pytest.raises(InsufficientCapacity, match=str(pool)) as error:
+        await provider.deploy(instance_spec(harness))
     await provider.aclose()
-    assert "docker.network_pool" in refused.value.hint
-    assert not await world.has_network()
+    assert "docker.network_pool" in error.value.hint
+    assert not await harness.has_network()
 
 
-async def test_the_interfaces_here_are_nothing_to_an_engine_elsewhere(world: DockerWorld) -> None:
-    wanted = _first_choice(world)
-    async with relay(world.url) as engine:
-        elsewhere = world.connected(Connection(f"tcp://127.0.0.1:{engine.port}"))
-        with _interface(_other_interface(), wanted):
-            await elsewhere.deploy(spec_of(world))
-            await elsewhere.check()
-    assert _subnet(world) == wanted
-    assert not elsewhere.info.capabilities.gateway
+async def test_remote_engine_ignores_local_interfaces(harness: DockerHarness) -> None:
+    preferred = _preferred_subnet(harness)
+    async with relay(harness.url) as engine:
+        remote = harness.connected(EngineConnection(f"tcp://127.0.0.1:{engine.port}"))
+        with _interface(_other_interface(), preferred):
+            await remote.deploy(instance_spec(harness))
+            await remote.check_health()
+    assert _subnet(harness) == preferred
+    assert not remote.info.capabilities.gateway
 
 
-async def test_a_network_for_many(world: DockerWorld) -> None:
-    await world.provider.deploy(spec_of(world, network_size=100))
-    assert _subnet(world).prefixlen == 24
-    await world.restarted().network(world.app, room=1000)
-    assert _subnet(world).prefixlen == 24, "a network can't grow"
+async def test_network_size_determines_subnet(harness: DockerHarness) -> None:
+    await harness.provider.deploy(instance_spec(harness, network_size=100))
+    assert _subnet(harness).prefixlen == 24
+    await harness.restarted().ensure_network(harness.app, network_size=1000)
+    assert _subnet(harness).prefixlen == 24, "a network is never resized"
 
 
-async def test_a_network_that_is_full_says_how_to_get_a_larger_one(world: DockerWorld) -> None:
-    subnet = next(_first_choice(world).subnets(new_prefix=30))
+async def test_full_network_error_explains_how_to_resize(harness: DockerHarness) -> None:
+    subnet = next(_preferred_subnet(harness).subnets(new_prefix=30))
     ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=str(subnet), gateway=str(subnet[1]))])
-    world.client.create_network(world.names.network(world.app), ipam=ipam, labels={OWNER: world.owner})
-    await world.provider.deploy(spec_of(world))
-    another = spec_of(world, component="api")
-    with pytest.raises(InsufficientCapacity) as refused:
-        await world.provider.deploy(another)
-    assert "outgrown its network" in refused.value.message
-    assert "iarnet stop" in refused.value.hint
-    assert not refused.value.retryable
-    assert await world.provider.inspect(another.name) is None
+    harness.client.create_network(harness.names.network(harness.app), ipam=ipam, labels={OWNER_LABEL: harness.owner})
+    await harness.provider.deploy(instance_spec(harness))
+    another = instance_spec(harness, component="api")
+    with pytest.raises(InsufficientCapacity) as error:
+        await harness.provider.deploy(another)
+    assert "no free IP addresses" in error.value.message
+    assert "iarnet stop" in error.value.hint
+    assert not error.value.retryable
+    assert await harness.provider.inspect(another.name) is None
 
 
-async def test_an_instance_reaches_every_address_of_its_app(world: DockerWorld) -> None:
-    """That of an empty network too, where no carrier is: the host takes what is for any address of its own."""
-    networks = [await world.provider.network(world.app, slot) for slot in (0, 1, 2)]
-    servers = [await asyncio.start_server(_greet, network.address, 0) for network in networks]
-    made = await world.provider.deploy(spec_of(world))
+async def test_an_instance_reaches_every_address_of_its_app(harness: DockerHarness) -> None:
+    """Includes an empty network's bridge, which has no carrier: the host accepts any of its addresses."""
+    networks = [await harness.provider.ensure_network(harness.app, address_index) for address_index in (0, 1, 2)]
+    servers = [await asyncio.start_server(_reply_with_peer_address, network.address, 0) for network in networks]
+    deployed = await harness.provider.deploy(instance_spec(harness))
     for network, server in zip(networks, servers, strict=True):
         async with server:
-            said = await _said_at(world, made.name, network.address, server.sockets[0].getsockname()[1])
-        assert said == made.address, f"from {network.subnet} to {network.address}"
+            reply = await _read_from(harness, deployed.name, network.address, server.sockets[0].getsockname()[1])
+        assert reply == deployed.address, f"from {network.subnet} to {network.address}"
 
 
-async def test_an_address_that_was_removed_comes_back_as_it_was(world: DockerWorld) -> None:
-    """An engine removes an empty network with all that nobody uses (`docker system prune`)."""
-    made = await world.provider.deploy(spec_of(world))
-    before = await world.provider.network(world.app, 1)
-    await asyncio.to_thread(prune_networks, world.client, world.app)
-    names = [n["Name"] for n in world.client.networks(names=[world.names.network(world.app)])]
-    assert names == [world.names.network(world.app)], "that of the instances is in use"
-    assert await world.restarted().network(world.app, 1) == before
-    assert (await world.provider.inspect(made.name)) == made
+async def test_pruned_address_is_recreated_unchanged(harness: DockerHarness) -> None:
+    """`docker system prune` removes empty networks, because no container uses them."""
+    deployed = await harness.provider.deploy(instance_spec(harness))
+    before = await harness.provider.ensure_network(harness.app, 1)
+    await asyncio.to_thread(prune_networks, harness.client, harness.app)
+    names = [n["Name"] for n in harness.client.networks(names=[harness.names.network(harness.app)])]
+    assert names == [harness.names.network(harness.app)], "only the primary network is in use"
+    assert await harness.restarted().ensure_network(harness.app, 1) == before
+    assert (await harness.provider.inspect(deployed.name)) == deployed
 
 
-async def test_the_node_keeps_the_addresses_of_what_is_served(world: DockerWorld, tmp_path: Path) -> None:
+async def test_address_repair_restores_service_addresses(harness: DockerHarness, tmp_path: Path) -> None:
     store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
-    await store.apps.create(world.app, GitSource(url="https://example.org/app"))
-    provider = world.provider
-    addresses = Addresses(provider, store.traffic)
-    await provider.network(world.app)
-    given = await provider.network(world.app, 1)
-    where = {"app": world.app, "provider_id": provider.info.id, **dict(given)}
-    served = Service(component="db", port=5432, protocol="tcp", address_index=1, **where)
-    await store.traffic.serve(world.app, provider.info.id, [served])
+    await store.apps.create(harness.app, GitSource(url="https://example.org/app"))
+    provider = harness.provider
+    addresses = ServiceAddressRepairer(provider, store.traffic)
+    await provider.ensure_network(harness.app)
+    additional = await provider.ensure_network(harness.app, 1)
+    fields = {"app": harness.app, "provider_id": provider.info.id, **dict(additional)}
+    served = Service(component="db", port=5432, protocol="tcp", address_index=1, **fields)
+    await store.traffic.set_services(harness.app, provider.info.id, [served])
 
-    further = world.names.network(world.app, 1)
-    world.client.remove_network(further)
-    await addresses.keep()
-    (network,) = world.client.networks(names=[further])
-    assert network["IPAM"]["Config"][0]["Gateway"] == given.address
+    additional_name = harness.names.network(harness.app, 1)
+    harness.client.remove_network(additional_name)
+    await addresses.repair()
+    (network,) = harness.client.networks(names=[additional_name])
+    assert network["IPAM"]["Config"][0]["Gateway"] == additional.address
 
-    await provider.release(world.app, 1)
-    await addresses.keep()
-    assert not await world.has_network(), "what was released on purpose stays away"
+    await provider.release(harness.app, 1)
+    await addresses.repair()
+    assert not await harness.has_network(), "a released network is not recreated"
     await store.aclose()
 
 
-@pytest.mark.parametrize("slot", [0, 1])
-async def test_processes_at_once_make_an_address_once(world: DockerWorld, slot: int) -> None:
-    if slot:
-        await world.provider.network(world.app)
-    made = await asyncio.gather(*(world.restarted().network(world.app, slot) for _ in range(4)))
-    assert len({network.address for network in made}) == 1
-    named = world.client.networks(names=[world.names.network(world.app)])
-    assert len(named) == slot + 1
+@pytest.mark.parametrize("address_index", [0, 1])
+async def test_concurrent_processes_create_one_address(harness: DockerHarness, address_index: int) -> None:
+    if address_index:
+        await harness.provider.ensure_network(harness.app)
+    deployed = await asyncio.gather(
+        *(harness.restarted().ensure_network(harness.app, address_index) for _ in range(4))
+    )
+    assert len({network.address for network in deployed}) == 1
+    named = harness.client.networks(names=[harness.names.network(harness.app)])
+    assert len(named) == address_index + 1
 
 
-@pytest.mark.parametrize("left", [False, True], ids=["free", "left"])
-async def test_processes_at_once_make_one_network(world: DockerWorld, left: bool) -> None:
-    """The bridge that one of them makes is seen by the others before its network is."""
-    wanted = _first_choice(world)
-    with _interface(_left_bridge(), wanted) if left else nullcontext():
+@pytest.mark.parametrize("stale_bridge", [False, True], ids=["free", "stale bridge"])
+async def test_concurrent_processes_create_one_network(harness: DockerHarness, stale_bridge: bool) -> None:
+    """The other processes see the new bridge before they see its network."""
+    preferred = _preferred_subnet(harness)
+    with _interface(_stale_bridge(), preferred) if stale_bridge else nullcontext():
         components = ("web", "api", "db", "cache")
-        made = await asyncio.gather(*(world.restarted().deploy(spec_of(world, c)) for c in components))
-    subnet = _subnet(world)
-    assert (subnet == wanted) is not left
-    assert all(ip_address(each.address or "") in subnet for each in made)
+        deployed = await asyncio.gather(*(harness.restarted().deploy(instance_spec(harness, c)) for c in components))
+    subnet = _subnet(harness)
+    assert (subnet == preferred) is not stale_bridge
+    assert all(ip_address(each.address or "") in subnet for each in deployed)
 
 
-async def test_the_address_of_a_network_is_this_machines(world: DockerWorld) -> None:
-    network = await world.provider.network(world.app)
-    assert IPv4Network(network.subnet) == _subnet(world)
+async def test_gateway_address_belongs_to_host(harness: DockerHarness) -> None:
+    network = await harness.provider.ensure_network(harness.app)
+    assert IPv4Network(network.subnet) == _subnet(harness)
     addresses = {address.address for found in psutil.net_if_addrs().values() for address in found}
     assert network.address in addresses
-    listening = await asyncio.start_server(lambda _, writer: writer.close(), network.address, 0)
-    port = listening.sockets[0].getsockname()[1]
-    made = await world.provider.deploy(spec_of(world, gateway_hosts={"api": 0}))
-    async with listening:
-        run = world.client.exec_create(made.id, ["nc", "-w", "5", "api", str(port)])
-        await asyncio.to_thread(world.client.exec_start, run["Id"])
-    assert world.client.exec_inspect(run["Id"])["ExitCode"] == 0
+    server = await asyncio.start_server(lambda _, writer: writer.close(), network.address, 0)
+    port = server.sockets[0].getsockname()[1]
+    deployed = await harness.provider.deploy(instance_spec(harness, gateway_hosts={"api": 0}))
+    async with server:
+        run = harness.client.exec_create(deployed.id, ["nc", "-w", "5", "api", str(port)])
+        await asyncio.to_thread(harness.client.exec_start, run["Id"])
+    assert harness.client.exec_inspect(run["Id"])["ExitCode"] == 0
 
 
-async def _greet(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """With the address of who connects."""
+async def _reply_with_peer_address(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Reply with the client's address."""
     writer.write(writer.get_extra_info("peername")[0].encode())
     writer.close()
 
 
-async def _said_at(world: DockerWorld, name: str, address: str, port: int) -> str:
-    """What an instance hears there."""
-    container = world.names.container(name)
-    return await asyncio.to_thread(said, world.client, container, "nc", "-w", "5", address, str(port))
+async def _read_from(harness: DockerHarness, name: str, address: str, port: int) -> str:
+    """Connect from the instance and return the reply."""
+    container = harness.names.container(name)
+    return await asyncio.to_thread(exec_output, harness.client, container, "nc", "-w", "5", address, str(port))
 
 
-def _first_choice(world: DockerWorld) -> IPv4Network:
-    """The subnet that the app would get if the machine had no interfaces but the engine's."""
-    configs = [pool for n in world.client.networks() for pool in n["IPAM"]["Config"] or ()]
+def _preferred_subnet(harness: DockerHarness) -> IPv4Network:
+    """Return the subnet that the application would get if the engine's were the only interfaces."""
+    configs = [pool for n in harness.client.networks() for pool in n["IPAM"]["Config"] or ()]
     taken = [IPv4Network(pool["Subnet"]) for pool in configs if "." in pool.get("Subnet", "")]
-    return next(candidates(POOL, world.names.network(world.app), taken))
+    return next(free_subnets(POOL, harness.names.network(harness.app), taken))
 
 
-def _subnet(world: DockerWorld) -> IPv4Network:
-    """That of the app's network, of which there is exactly one."""
-    name = world.names.network(world.app)
-    (network,) = [n for n in world.client.networks(names=[name]) if n["Name"] == name]
+def _subnet(harness: DockerHarness) -> IPv4Network:
+    """Return the subnet of the application's network, asserting that there is exactly one."""
+    name = harness.names.network(harness.app)
+    (network,) = [n for n in harness.client.networks(names=[name]) if n["Name"] == name]
     (pool,) = network["IPAM"]["Config"]
     return IPv4Network(pool["Subnet"])
 
@@ -255,13 +257,13 @@ def _interface(name: str, subnet: IPv4Network) -> Iterator[None]:
         _ip("link", "del", "dev", name)
 
 
-def _remove_forgotten() -> None:
-    """What a run has left that was killed: interfaces of tests whose process has ended."""
+def _remove_leftover_interfaces() -> None:
+    """Remove the interfaces that killed test processes left behind."""
     for link in json.loads(_ip("-json", "link", "show", "type", "bridge") or "[]"):
         alias = link.get("ifalias", "")
         if alias.startswith(_ALIAS) and not psutil.pid_exists(int(alias.removeprefix(_ALIAS))):
             _ip("link", "del", "dev", link["ifname"])
 
 
-def _ip(*words: str) -> str:
-    return subprocess.run(["ip", *words], check=True, capture_output=True, text=True).stdout
+def _ip(*args: str) -> str:
+    return subprocess.run(["ip", *args], check=True, capture_output=True, text=True).stdout

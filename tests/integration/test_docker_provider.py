@@ -1,4 +1,4 @@
-"""What only Docker has: hardening, limits, networks, volumes with data, and engines elsewhere."""
+"""Behavior specific to the Docker provider: hardening, limits, networks, volumes and remote engines."""
 
 import asyncio
 import io
@@ -12,6 +12,7 @@ from typing import Any
 import docker
 import pytest
 
+from iarnet.docker_engine.connection import EngineConnection
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -25,32 +26,31 @@ from iarnet.errors import (
     SpecMismatch,
 )
 from iarnet.models.component import EnvVar, HealthCheck, Volume
-from iarnet.models.instance import InstanceSpec, Listener, LogQuery, PortBinding
-from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.models.instance import InstanceSpec, ListeningSocket, LogQuery, PortBinding
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration
 from iarnet.models.resources import MIB, Resources
-from iarnet.providers.base import Provider
-from iarnet.providers.docker.connection import Connection
-from iarnet.providers.docker.gateway_container import Base
-from iarnet.providers.docker.images import Images
+from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.docker.gateway_container import GatewayImage
+from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.spec import OWNER
-from iarnet.providers.registry import LOCAL, DockerOptions, ProviderRegistry
+from iarnet.providers.docker.spec import OWNER_LABEL
+from iarnet.providers.registry import DockerOptions, ProviderRegistry
 from tests.contract.docker_engine import IMAGE
-from tests.contract.provider_worlds import (
+from tests.contract.provider_harness import (
     PORT,
-    WITHIN_S,
-    DockerWorld,
+    TIMEOUT_S,
+    DockerHarness,
     PlainSecrets,
-    docker_world,
+    docker_harness,
     eventually,
-    spec_of,
+    instance_spec,
 )
-from tests.integration.remote_engine import Authority, mutual_tls, relay, ssh_host
+from tests.integration.remote_engine import CertificateAuthority, mutual_tls, relay, ssh_host
 
 pytestmark = pytest.mark.docker
 
-HTTP = HealthCheck(type="http", port=PORT, timeout_s=WITHIN_S)
-TCP = HealthCheck(type="tcp", port=PORT, timeout_s=WITHIN_S)
+HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
+TCP = HealthCheck(type="tcp", port=PORT, timeout_s=TIMEOUT_S)
 
 
 class MissingSecrets(PlainSecrets):
@@ -59,119 +59,120 @@ class MissingSecrets(PlainSecrets):
 
 
 @pytest.fixture
-async def world() -> AsyncIterator[DockerWorld]:
-    async with docker_world() as made:
-        yield made
+async def harness() -> AsyncIterator[DockerHarness]:
+    async with docker_harness() as docker:
+        yield docker
 
 
 @pytest.fixture
-async def registry(world: DockerWorld) -> AsyncIterator[ProviderRegistry]:
-    made = ProviderRegistry(node="here", owner=world.owner, secrets=PlainSecrets())
-    yield made
-    await made.aclose()
+async def registry(harness: DockerHarness) -> AsyncIterator[ProviderRegistry]:
+    provider_registry = ProviderRegistry(node="here", owner=harness.owner, secrets=PlainSecrets())
+    yield provider_registry
+    await provider_registry.aclose()
 
 
-# Refusals.
+# Errors.
 
 
-async def test_a_program_that_is_not_in_the_image(world: DockerWorld) -> None:
-    made = await world.provider.deploy(spec_of(world, command=("no-such-program",)))
-    await _until_ended(world, made.name)
-    ended = await world.provider.inspect(made.name)
-    assert (ended.exit_code, ended.message) == (127, "a program was not found in the image")
-    assert "was not found" in (await world.provider.probe(made.name, TCP)).detail
-    assert "no-such-program" in await _output(world.provider, made.name)
+async def test_missing_command_exits_with_127(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(instance_spec(harness, command=("no-such-program",)))
+    await _until_exited(harness, instance.name)
+    ended = await harness.provider.inspect(instance.name)
+    assert (ended.exit_code, ended.message) == (127, "command not found in the image")
+    assert "command not found" in (await harness.provider.probe(instance.name, TCP)).detail
+    assert "no-such-program" in await _output(harness.provider, instance.name)
 
 
-async def test_a_container_that_cannot_be_started(world: DockerWorld) -> None:
+async def test_start_failure_raises_instance_failed(harness: DockerHarness) -> None:
     with pytest.raises(InstanceFailed, match="no-such-user") as failed:
-        await world.provider.deploy(spec_of(world, user="no-such-user"))
+        await harness.provider.deploy(instance_spec(harness, user="no-such-user"))
     assert failed.value.component == "web"
     assert failed.value.hint
-    assert await world.provider.instances(world.owner) == []
+    assert await harness.provider.list_instances(harness.owner) == []
 
 
-async def test_a_limit_that_the_engine_refuses(world: DockerWorld) -> None:
-    with pytest.raises(ProviderRefused, match=r"(?i)memory"):
-        await world.provider.deploy(spec_of(world, resources=Resources(memory_bytes=1 * MIB)))
-    assert await world.provider.instances(world.owner) == []
+async def test_rejected_memory_limit_has_hint(harness: DockerHarness) -> None:
+    with pytest.raises(ProviderRefused, match=r"(?i)memory") as rejected:
+        await harness.provider.deploy(instance_spec(harness, resources=Resources(memory_bytes=1 * MIB)))
+    assert "--set COMPONENT.memory=" in rejected.value.hint
+    assert await harness.provider.list_instances(harness.owner) == []
 
 
-async def test_a_secret_that_is_gone(world: DockerWorld) -> None:
+async def test_missing_secret_raises_not_found(harness: DockerHarness) -> None:
     info = ProviderInfo(id="no-secrets", name="Docker", type="docker")
-    provider = DockerProvider(info, Connection(world.url), owner=world.owner, secrets=MissingSecrets())
+    provider = DockerProvider(info, EngineConnection(harness.url), owner=harness.owner, secrets=MissingSecrets())
     with pytest.raises(NotFound, match="app/password"):
-        await provider.deploy(spec_of(world, env=(EnvVar(name="PASSWORD", secret="app/password"),)))
-    assert await provider.instances(world.owner) == []
+        await provider.deploy(instance_spec(harness, env=(EnvVar(name="PASSWORD", secret="app/password"),)))
+    assert await provider.list_instances(harness.owner) == []
     await provider.aclose()
 
 
-async def test_a_foreign_network_or_volume_is_not_used(world: DockerWorld) -> None:
-    spec = spec_of(world, volumes=(Volume(name="data", path="/data"),))
-    name = world.names.volume(world.app, "web", "data")
-    foreign = world.client.create_volume(name)
+async def test_unmanaged_network_or_volume_is_not_used(harness: DockerHarness) -> None:
+    spec = instance_spec(harness, volumes=(Volume(name="data", path="/data"),))
+    name = harness.names.volume(harness.app, "web", "data")
+    foreign = harness.client.create_volume(name)
     try:
         with pytest.raises(SpecMismatch, match=name):
-            await world.provider.deploy(spec)
+            await harness.provider.deploy(spec)
         with pytest.raises(SpecMismatch, match=name):
-            await world.provider.release(world.app, 1, ("web/data",))
+            await harness.provider.release(harness.app, 1, ("web/data",))
     finally:
-        world.client.remove_volume(foreign["Name"])
-    network = world.client.create_network(world.names.network(world.app))
+        harness.client.remove_volume(foreign["Name"])
+    network = harness.client.create_network(harness.names.network(harness.app))
     try:
-        with pytest.raises(SpecMismatch, match=world.names.network(world.app)):
-            await world.provider.deploy(spec)
-        with pytest.raises(SpecMismatch, match=world.names.network(world.app)):
-            await world.provider.release(world.app, 1)
+        with pytest.raises(SpecMismatch, match=harness.names.network(harness.app)):
+            await harness.provider.deploy(spec)
+        with pytest.raises(SpecMismatch, match=harness.names.network(harness.app)):
+            await harness.provider.release(harness.app, 1)
     finally:
-        world.client.remove_network(network["Id"])
+        harness.client.remove_network(network["Id"])
 
 
-async def test_what_is_in_use_is_not_released(world: DockerWorld) -> None:
-    made = await world.provider.deploy(spec_of(world, volumes=(Volume(name="data", path="/data"),)))
+async def test_release_fails_while_resources_are_in_use(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(instance_spec(harness, volumes=(Volume(name="data", path="/data"),)))
     with pytest.raises(Conflict, match="in use"):
-        await world.provider.release(world.app, 1)
-    await world.end(made.name, 0)
+        await harness.provider.release(harness.app, 1)
+    await harness.exit_instance(instance.name, 0)
     with pytest.raises(Conflict, match="in use"):
-        await world.provider.release(world.app, 1, ("web/data",))
+        await harness.provider.release(harness.app, 1, ("web/data",))
 
 
-async def test_where_an_image_without_programs_listens_is_seen_from_here(world: DockerWorld) -> None:
-    """And what only the instance itself gets to, such as the engine's own resolver, is told apart."""
+async def test_reads_sockets_from_host_if_image_lacks_cat(harness: DockerHarness) -> None:
+    """Loopback sockets, such as the engine's DNS resolver, are marked as such."""
     serve = "rm /bin/cat; httpd -p 127.0.0.1:9000 -h /tmp; exec httpd -f -p 8080 -h /tmp"
-    made = await world.provider.deploy(spec_of(world, command=("sh", "-c", serve)))
+    instance = await harness.provider.deploy(instance_spec(harness, command=("sh", "-c", serve)))
 
     async def seen() -> bool:
-        found = await world.provider.listening(made.name) or ()
+        found = await harness.provider.list_listeners(instance.name) or ()
         outside = [each for each in found if not each.loopback]
-        return outside == [Listener(port=8080)] and Listener(port=9000, loopback=True) in found
+        return outside == [ListeningSocket(port=8080)] and ListeningSocket(port=9000, loopback=True) in found
 
-    await eventually(seen, "both are seen")
-    without = await world.provider.probe(made.name, HealthCheck(type="command", command=("cat",)))
+    await eventually(seen, "both sockets are listed")
+    without = await harness.provider.probe(instance.name, HealthCheck(type="command", command=("cat",)))
     assert "exit code 127" in without.detail or "not found" in without.detail
 
 
-async def test_a_used_up_pool(world: DockerWorld) -> None:
-    world.client.create_network("filler", ipam=_ipam("10.213.0.0/26"), labels={OWNER: world.owner})
-    full = _provider(world, network_pool="10.213.0.0/26")
+async def test_exhausted_pool_raises_insufficient_capacity(harness: DockerHarness) -> None:
+    harness.client.create_network("filler", ipam=_ipam("10.213.0.0/26"), labels={OWNER_LABEL: harness.owner})
+    full = _provider(harness, network_pool="10.213.0.0/26")
     with pytest.raises(InsufficientCapacity, match=r"10\.213\.0\.0/26"):
-        await full.deploy(spec_of(world))
-    next_one = _provider(world, network_pool="10.213.0.0/25")
-    made = await next_one.deploy(spec_of(world))
-    assert ip_address(made.address or "") in ip_network("10.213.0.64/26")
+        await full.deploy(instance_spec(harness))
+    next_one = _provider(harness, network_pool="10.213.0.0/25")
+    instance = await next_one.deploy(instance_spec(harness))
+    assert ip_address(instance.address or "") in ip_network("10.213.0.64/26")
     await full.aclose()
     await next_one.aclose()
 
 
-async def test_a_pull_has_a_deadline(world: DockerWorld) -> None:
+async def test_pull_times_out(harness: DockerHarness) -> None:
     async def silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.read()
         writer.close()
 
     registry = await asyncio.start_server(silent, "127.0.0.1", 0)
     image = f"127.0.0.1:{registry.sockets[0].getsockname()[1]}/slow:1"
-    images = Images(world.restarted()._engine, pull_s=0.5)
-    with pytest.raises(ImageUnavailable, match="did not end within"):
+    images = ImageFetcher(harness.restarted()._engine, pull_timeout_s=0.5)
+    with pytest.raises(ImageUnavailable, match="timed out after"):
         await images.ensure(image, None)
     registry.close()
 
@@ -179,21 +180,21 @@ async def test_a_pull_has_a_deadline(world: DockerWorld) -> None:
 # Isolation and limits.
 
 
-async def test_instances_are_hardened(world: DockerWorld) -> None:
-    made = await world.provider.deploy(
-        spec_of(
-            world,
+async def test_instances_are_hardened(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(
+        instance_spec(
+            harness,
             user="1000:1000",
             capabilities=("CHOWN",),
             working_dir="/tmp",
-            command=_printing("/proc/self/status"),
+            command=_cat("/proc/self/status"),
         )
     )
-    status = await _output(world.provider, made.name)
+    status = await _output(harness.provider, instance.name)
     assert "NoNewPrivs:\t1" in status
     assert "CapBnd:\t0000000000000001" in status
     assert "CapEff:\t0000000000000000" in status
-    host = world.client.inspect_container(made.id)["HostConfig"]
+    host = harness.client.inspect_container(instance.id)["HostConfig"]
     assert (host["CapDrop"], host["CapAdd"]) == (["ALL"], ["CHOWN"])
     assert (host["Memory"], host["MemorySwap"]) == (64 * MIB, 64 * MIB)
     assert (host["CpuShares"], host["NanoCpus"]) == (512, 1_000_000_000)
@@ -203,95 +204,101 @@ async def test_instances_are_hardened(world: DockerWorld) -> None:
     assert host["LogConfig"]["Config"] == {"max-size": "10m", "max-file": "3"}
 
 
-async def test_too_much_memory_is_told_as_such(world: DockerWorld) -> None:
-    events = world.provider.events(world.owner)
-    heard = asyncio.create_task(_kinds_until_death(events))
-    made = await world.provider.deploy(
-        spec_of(world, resources=Resources(memory_bytes=16 * MIB), command=("sh", "-c", "sleep 1; tail /dev/zero"))
+async def test_reports_out_of_memory_kill(harness: DockerHarness) -> None:
+    events = harness.provider.events(harness.owner)
+    event_kinds = asyncio.create_task(_kinds_until_death(events))
+    instance = await harness.provider.deploy(
+        instance_spec(
+            harness, resources=Resources(memory_bytes=16 * MIB), command=("sh", "-c", "sleep 1; tail /dev/zero")
+        )
     )
 
     async def ended() -> bool:
-        return (await world.provider.inspect(made.name)).state == "exited"
+        return (await harness.provider.inspect(instance.name)).state == "exited"
 
-    await eventually(ended, "the kernel ends it")
-    inspected = await world.provider.inspect(made.name)
-    assert (inspected.killed, inspected.exit_code) == (True, 137)
-    assert "memory" in (await world.provider.probe(made.name, TCP)).detail
-    # The engine may tell of the end before it tells why.
-    assert (await asyncio.wait_for(heard, WITHIN_S))[-1] == "died"
+    await eventually(ended, "the kernel kills it")
+    inspected = await harness.provider.inspect(instance.name)
+    assert (inspected.was_killed, inspected.exit_code) == (True, 137)
+    assert "memory" in (await harness.provider.probe(instance.name, TCP)).detail
+    # The engine may send `die` before `oom`.
+    assert (await asyncio.wait_for(event_kinds, TIMEOUT_S))[-1] == "died"
 
 
-async def test_neighbours_find_each_other_by_name_and_strangers_do_not(world: DockerWorld) -> None:
-    server = await world.provider.deploy(spec_of(world, "web", aliases=("web", "shop-web")))
-    stranger = await world.provider.deploy(spec_of(world, "api", name="iarnet-other-api-r1-0", app=f"{world.app}-2"))
-    neighbour = await world.provider.deploy(spec_of(world, "api"))
-    await _until(world.provider, server.name, HTTP)
+async def test_components_reach_each_other_but_not_other_apps(harness: DockerHarness) -> None:
+    server = await harness.provider.deploy(instance_spec(harness, "web", aliases=("web", "shop-web")))
+    outsider = await harness.provider.deploy(
+        instance_spec(harness, "api", name="iarnet-other-api-r1-0", app=f"{harness.app}-2")
+    )
+    peer = await harness.provider.deploy(instance_spec(harness, "api"))
+    await _until_ready(harness.provider, server.name, HTTP)
     for name in ("web", "shop-web"):
-        found = await world.provider.probe(neighbour.name, _connecting(name))
+        found = await harness.provider.probe(peer.name, _connect_check(name))
         assert found.ready, found.detail
-    by_address = _connecting(server.address)
-    assert (await world.provider.probe(neighbour.name, by_address)).ready
-    assert not (await world.provider.probe(stranger.name, by_address)).ready, "see decision 0069"
-    assert not (await world.provider.probe(stranger.name, _connecting("web"))).ready
+    by_address = _connect_check(server.address)
+    assert (await harness.provider.probe(peer.name, by_address)).ready
+    assert not (await harness.provider.probe(outsider.name, by_address)).ready, (
+        "applications must be isolated by the firewall"
+    )
+    assert not (await harness.provider.probe(outsider.name, _connect_check("web"))).ready
 
 
-async def test_secrets_reach_the_program_and_nothing_else(world: DockerWorld) -> None:
+async def test_secrets_appear_only_in_the_environment(harness: DockerHarness) -> None:
     env = (
         EnvVar(name="DATABASE_URL", value="postgres://app:{secret}@db", secret="password"),
         EnvVar(name="UNSET"),
         EnvVar(name="MODE", value="a=b c"),
     )
-    made = await world.provider.deploy(spec_of(world, env=env, command=("env",)))
-    output = await _output(world.provider, made.name)
+    instance = await harness.provider.deploy(instance_spec(harness, env=env, command=("env",)))
+    output = await _output(harness.provider, instance.name)
     assert "DATABASE_URL=postgres://app:drowssap@db\n" in output
     assert "MODE=a=b c\n" in output
     assert "UNSET" not in output
-    assert "drowssap" not in made.model_dump_json()
-    assert "drowssap" not in str(world.client.inspect_container(made.id)["Config"]["Labels"])
+    assert "drowssap" not in instance.model_dump_json()
+    assert "drowssap" not in str(harness.client.inspect_container(instance.id)["Config"]["Labels"])
 
 
-async def test_data_survives_its_instances(world: DockerWorld) -> None:
+async def test_data_survives_its_instances(harness: DockerHarness) -> None:
     volumes = (Volume(name="data", path="/data"),)
-    write = spec_of(world, volumes=volumes, command=("sh", "-c", "echo kept > /data/file"))
-    await _finished(world, write)
-    await world.provider.remove(write.name, 1)
+    write = instance_spec(harness, volumes=volumes, command=("sh", "-c", "echo kept > /data/file"))
+    await _run_to_completion(harness, write)
+    await harness.provider.remove(write.name, 1)
     read = (Volume(name="data", path="/data", read_only=True),)
-    again = spec_of(
-        world, volumes=read, command=("sh", "-c", "exec 2>&-; cat /data/file; echo x > /data/file || echo refused")
+    again = instance_spec(
+        harness, volumes=read, command=("sh", "-c", "exec 2>&-; cat /data/file; echo x > /data/file || echo refused")
     )
-    assert await _finished(world, again) == "kept\nrefused\n"
+    assert await _run_to_completion(harness, again) == "kept\nrefused\n"
 
 
-async def test_a_stopped_instance_whose_network_was_removed_is_made_again(world: DockerWorld) -> None:
-    first = await world.provider.deploy(spec_of(world))
-    await world.end(first.name, 0)
-    world.client.remove_network(world.names.network(world.app))
-    again = await world.provider.deploy(spec_of(world))
+async def test_recreates_stopped_instance_whose_network_was_removed(harness: DockerHarness) -> None:
+    first = await harness.provider.deploy(instance_spec(harness))
+    await harness.exit_instance(first.name, 0)
+    harness.client.remove_network(harness.names.network(harness.app))
+    again = await harness.provider.deploy(instance_spec(harness))
     assert again.state == "running"
     assert again.id != first.id
 
 
-async def test_one_that_never_ran_and_cannot_be_started_is_made_again(world: DockerWorld, tmp_path: Path) -> None:
-    """As an engine leaves it that died about to start it."""
-    first = await world.provider.deploy(spec_of(world))
-    found = world.client.inspect_container(first.id)
-    world.client.remove_container(first.id, force=True)
+async def test_recreates_container_that_never_started(harness: DockerHarness, tmp_path: Path) -> None:
+    """An engine that dies just before starting a container leaves it in this state."""
+    first = await harness.provider.deploy(instance_spec(harness))
+    found = harness.client.inspect_container(first.id)
+    harness.client.remove_container(first.id, force=True)
     (missing := tmp_path / "missing").mkdir()
     mounts = [{"Type": "bind", "Source": str(missing), "Target": "/missing"}]
     body = found["Config"] | {"HostConfig": found["HostConfig"] | {"Mounts": mounts}}
-    left = world.client.create_container_from_config(body, name=found["Name"].lstrip("/"))["Id"]
+    leftover = harness.client.create_container_from_config(body, name=found["Name"].lstrip("/"))["Id"]
     missing.rmdir()
-    again = await world.provider.deploy(spec_of(world))
+    again = await harness.provider.deploy(instance_spec(harness))
     assert again.state == "running"
-    assert again.id not in (first.id, left)
+    assert again.id not in (first.id, leftover)
 
 
-async def test_one_whose_engine_died_as_it_started_it_is_made_again(
-    world: DockerWorld, monkeypatch: pytest.MonkeyPatch
+async def test_recreates_container_after_interrupted_start(
+    harness: DockerHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A containerd that outlives its engine keeps the ID, and the next engine can't start the container."""
-    first = await world.provider.deploy(spec_of(world))
-    await world.end(first.name, 143)
+    """containerd outlives the engine and keeps the ID, so the next engine can't start the container."""
+    first = await harness.provider.deploy(instance_spec(harness))
+    await harness.exit_instance(first.name, 143)
     start = docker.APIClient.start
 
     def refused(client: docker.APIClient, container: str) -> None:
@@ -301,313 +308,330 @@ async def test_one_whose_engine_died_as_it_started_it_is_made_again(
 
     monkeypatch.setattr(docker.APIClient, "start", refused)
     with pytest.raises(NotFound):
-        await world.provider.restart(first.name)
-    assert (await world.provider.deploy(spec_of(world))).id != first.id
+        await harness.provider.restart(first.name)
+    assert (await harness.provider.deploy(instance_spec(harness))).id != first.id
 
 
 @pytest.mark.parametrize("shared", [False, True])
-async def test_who_has_a_port_at_all_addresses(world: DockerWorld, shared: bool) -> None:
-    """Gateways share theirs, so that what one publishes is in nobody's way inside."""
+async def test_wildcard_listener_blocks_port(harness: DockerHarness, shared: bool) -> None:
+    """Gateways use SO_REUSEPORT, so a port that they publish remains free on private addresses."""
     with socket.socket() as listener:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(shared))
         listener.bind(("0.0.0.0", 0))
         listener.listen()
         port = listener.getsockname()[1]
-        assert not await world.provider.host_port_free(port)
-        assert await world.provider.host_port_free(port, published=False) is shared
-    assert await world.provider.host_port_free(port)
+        assert not await harness.provider.is_host_port_free(port)
+        assert await harness.provider.is_host_port_free(port, published=False) is shared
+    assert await harness.provider.is_host_port_free(port)
 
 
-async def test_what_an_application_is_served_at_is_free_for_others(world: DockerWorld) -> None:
+async def test_listener_on_private_address_does_not_block_port(harness: DockerHarness) -> None:
     with socket.socket() as listener:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         listener.bind(("127.0.0.9", 0))
         listener.listen()
-        assert await world.provider.host_port_free(listener.getsockname()[1])
+        assert await harness.provider.is_host_port_free(listener.getsockname()[1])
 
 
-async def test_a_published_port_answers_on_the_host(world: DockerWorld) -> None:
-    port = await world.free_port()
-    provider = _provider(world, publish_address="127.0.0.1")
-    made = await provider.deploy(spec_of(world, ports=(PortBinding(port=PORT, host_port=port),)))
-    await _until(provider, made.name, HTTP)
+async def test_published_port_is_reachable_on_host(harness: DockerHarness) -> None:
+    port = await harness.free_port()
+    provider = _provider(harness, publish_address="127.0.0.1")
+    instance = await provider.deploy(instance_spec(harness, ports=(PortBinding(port=PORT, host_port=port),)))
+    await _until_ready(provider, instance.name, HTTP)
     _, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.close()
-    host = world.client.inspect_container(made.id)["HostConfig"]
+    host = harness.client.inspect_container(instance.id)["HostConfig"]
     assert host["PortBindings"] == {f"{PORT}/tcp": [{"HostIp": "127.0.0.1", "HostPort": str(port)}]}
-    assert not await provider.host_port_free(port)
-    await provider.remove(made.name, 1)
-    assert await provider.host_port_free(port)
+    assert not await provider.is_host_port_free(port)
+    await provider.remove(instance.name, 1)
+    assert await provider.is_host_port_free(port)
     await provider.aclose()
 
 
-async def test_what_does_not_end_by_itself_is_killed(world: DockerWorld) -> None:
-    made = await world.provider.deploy(
-        spec_of(world, command=("sh", "-c", "trap '' TERM; while :; do sleep 1; done"))
+async def test_kills_container_that_ignores_sigterm(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(
+        instance_spec(harness, command=("sh", "-c", "trap '' TERM; while :; do sleep 1; done"))
     )
-    await world.provider.remove(made.name, 1)
-    assert await world.provider.inspect(made.name) is None
+    await harness.provider.remove(instance.name, 1)
+    assert await harness.provider.inspect(instance.name) is None
 
 
 # Probes and logs.
 
 
-async def test_what_a_status_means(world: DockerWorld) -> None:
-    made = await world.provider.deploy(spec_of(world))
-    await _until(world.provider, made.name, TCP)
-    guessed = await world.provider.probe(made.name, HTTP)
+async def test_status_404_passes_only_for_default_path(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(instance_spec(harness))
+    await _until_ready(harness.provider, instance.name, TCP)
+    guessed = await harness.provider.probe(instance.name, HTTP)
     assert (guessed.ready, guessed.detail.endswith("/: status 404")) == (True, True)
-    asked = await world.provider.probe(made.name, HTTP.model_copy(update={"path": "/health"}))
-    assert (asked.ready, asked.detail.endswith("/health: status 404")) == (False, True)
-    by_spec = await world.provider.probe(made.name, HealthCheck(type="tcp"))
+    explicit = await harness.provider.probe(instance.name, HTTP.model_copy(update={"path": "/health"}))
+    assert (explicit.ready, explicit.detail.endswith("/health: status 404")) == (False, True)
+    by_spec = await harness.provider.probe(instance.name, HealthCheck(type="tcp"))
     assert by_spec.ready
 
 
-async def test_what_a_probe_says_when_it_fails(world: DockerWorld) -> None:
-    made = await world.provider.deploy(spec_of(world, ports=()))
-    refused = await world.provider.probe(made.name, HealthCheck(type="tcp", port=9))
+async def test_failed_probe_explains_the_cause(harness: DockerHarness) -> None:
+    instance = await harness.provider.deploy(instance_spec(harness, ports=()))
+    refused = await harness.provider.probe(instance.name, HealthCheck(type="tcp", port=9))
     assert (refused.ready, "refused" in refused.detail.lower()) == (False, True)
-    assert "names no port" in (await world.provider.probe(made.name, HealthCheck(type="tcp"))).detail
-    failed = await world.provider.probe(made.name, _command("sh", "-c", "echo not yet; exit 7"))
+    assert (
+        "nor the component has a port"
+        in (await harness.provider.probe(instance.name, HealthCheck(type="tcp"))).detail
+    )
+    failed = await harness.provider.probe(instance.name, _command_check("sh", "-c", "echo not yet; exit 7"))
     assert (failed.ready, failed.detail) == (False, "sh -c echo not yet; exit 7: exit code 7: not yet")
     hanging = HealthCheck(type="command", command=("sleep", "60"), timeout_s=0.2)
-    assert "no end within 0.2 s" in (await world.provider.probe(made.name, hanging)).detail
-    missing = await world.provider.probe(made.name, _command("no-such-program"))
+    assert "timed out after 0.2 s" in (await harness.provider.probe(instance.name, hanging)).detail
+    missing = await harness.provider.probe(instance.name, _command_check("no-such-program"))
     assert not missing.ready
 
 
-async def test_a_long_line_stays_one_line(world: DockerWorld) -> None:
+async def test_reassembles_long_log_line(harness: DockerHarness) -> None:
     program = "head -c 40000 /dev/zero | tr '\\0' x; echo end; echo; printf open"
-    made = await world.provider.deploy(spec_of(world, command=("sh", "-c", program)))
-    await _until_ended(world, made.name)
-    lines = [line.text async for line in world.provider.logs(made.name, LogQuery())]
+    instance = await harness.provider.deploy(instance_spec(harness, command=("sh", "-c", program)))
+    await _until_exited(harness, instance.name)
+    lines = [line.text async for line in harness.provider.logs(instance.name, LogQuery())]
     assert lines == ["x" * 40_000 + "end", "", "open"]
 
 
-# Engines elsewhere.
+# Remote engines.
 
 
-async def test_an_engine_behind_tls(world: DockerWorld, registry: ProviderRegistry, tmp_path: Path) -> None:
-    authority = Authority()
-    async with relay(world.url, mutual_tls(authority, tmp_path)) as engine:
-        provider = await registry.register(_tls(authority, authority, engine.port))
-        health = await provider.check()
+async def test_works_over_tls(harness: DockerHarness, registry: ProviderRegistry, tmp_path: Path) -> None:
+    authority = CertificateAuthority()
+    async with relay(harness.url, mutual_tls(authority, tmp_path)) as engine:
+        provider = await registry.register(_tls_registration(authority, authority, engine.port))
+        health = await provider.check_health()
         assert (health.reachable, health.problem) == (True, "")
         assert provider.info.host == "127.0.0.1"
-        await _everything_works(world, provider)
+        await _exercise_provider(harness, provider)
 
 
-async def test_certificates_of_another_authority(
-    world: DockerWorld, registry: ProviderRegistry, tmp_path: Path
+async def test_rejects_certificates_of_another_ca(
+    harness: DockerHarness, registry: ProviderRegistry, tmp_path: Path
 ) -> None:
-    engines, other = Authority(), Authority()
-    async with relay(world.url, mutual_tls(engines, tmp_path)) as engine:
-        not_trusted_by_us = await registry.try_out(_tls(other, engines, engine.port))
+    engines, other = CertificateAuthority(), CertificateAuthority()
+    async with relay(harness.url, mutual_tls(engines, tmp_path)) as engine:
+        not_trusted_by_us = await _check_registration(registry, _tls_registration(other, engines, engine.port))
         assert not not_trusted_by_us.reachable
         assert "certificate" in not_trusted_by_us.hint
-        not_trusted_by_engine = await registry.try_out(_tls(engines, other, engine.port))
+        not_trusted_by_engine = await _check_registration(registry, _tls_registration(engines, other, engine.port))
         assert not not_trusted_by_engine.reachable
         assert not_trusted_by_engine.hint
     assert registry.all() == []
 
 
 @pytest.mark.parametrize(
-    ("changes", "words"),
+    ("changes", "message"),
     [
         ({"config": {}}, "config.ca_cert"),
         ({"secrets": {}}, "secrets.client_key"),
-        ({"url": "http://127.0.0.1:2375"}, "no address"),
-        ({"url": "tcp:///nowhere"}, "no address"),
-        ({"url": "ssh://-oProxyCommand=x"}, "no address"),
+        ({"url": "http://127.0.0.1:2375"}, "not a valid Docker engine URL"),
+        ({"url": "tcp:///nowhere"}, "not a valid Docker engine URL"),
+        ({"url": "ssh://-oProxyCommand=x"}, "not a valid Docker engine URL"),
         ({"type": "kubernetes"}, "kubernetes"),
     ],
 )
-async def test_registrations_that_are_refused(
-    registry: ProviderRegistry, changes: dict[str, Any], words: str
+async def test_rejects_invalid_registration(
+    registry: ProviderRegistry, changes: dict[str, Any], message: str
 ) -> None:
-    authority = Authority()
-    given = _tls(authority, authority, 2376).model_copy(update=changes)
-    with pytest.raises(InvalidInput, match=words) as refused:
-        await registry.register(given)
+    authority = CertificateAuthority()
+    registration = _tls_registration(authority, authority, 2376).model_copy(update=changes)
+    with pytest.raises(InvalidInput, match=message) as refused:
+        await registry.register(registration)
     assert refused.value.hint
     assert registry.all() == []
 
 
-async def test_an_engine_that_stops_and_comes_back(world: DockerWorld, registry: ProviderRegistry) -> None:
-    async with relay(world.url) as engine:
-        provider = await registry.register(_plain(engine.port))
-        made = await provider.deploy(spec_of(world))
-        events = provider.events(world.owner)
-        listening = asyncio.ensure_future(anext(events))
-        following = asyncio.ensure_future(_all(provider, made.name))
-        await world.say(made.name, "before")
-        await eventually(lambda: _has_lines(provider, made.name), "a line")
+async def test_reconnects_after_engine_outage(harness: DockerHarness, registry: ProviderRegistry) -> None:
+    async with relay(harness.url) as engine:
+        provider = await registry.register(_insecure_registration(engine.port))
+        instance = await provider.deploy(instance_spec(harness))
+        events = provider.events(harness.owner)
+        next_event = asyncio.ensure_future(anext(events))
+        following = asyncio.ensure_future(_follow_logs(provider, instance.name))
+        await harness.write_log(instance.name, "before")
+        await eventually(lambda: _has_lines(provider, instance.name), "a line")
         await engine.cut()
         with pytest.raises(ProviderUnavailable):
-            await asyncio.wait_for(listening, WITHIN_S)
-        await asyncio.wait_for(following, WITHIN_S)
-        with pytest.raises(ProviderUnavailable) as gone:
-            await provider.deploy(spec_of(world))
-        assert gone.value.hint
-        assert not (await provider.check()).reachable
-        await engine.up()
-        assert (await provider.deploy(spec_of(world))).id == made.id
+            await asyncio.wait_for(next_event, TIMEOUT_S)
+        await asyncio.wait_for(following, TIMEOUT_S)
+        with pytest.raises(ProviderUnavailable) as error:
+            await provider.deploy(instance_spec(harness))
+        assert error.value.hint
+        assert not (await provider.check_health()).reachable
+        await engine.start()
+        assert (await provider.deploy(instance_spec(harness))).id == instance.id
 
 
-async def test_a_host_that_loses_its_power_would_be_missed(
-    world: DockerWorld, registry: ProviderRegistry, tmp_path: Path
+async def test_connections_use_tcp_keepalive(
+    harness: DockerHarness, registry: ProviderRegistry, tmp_path: Path
 ) -> None:
-    """Who listens to events sends nothing: the system has to ask whether the host is there."""
-    authority = Authority()
-    async with relay(world.url, mutual_tls(authority, tmp_path)) as engine:
-        provider = await registry.register(_tls(authority, authority, engine.port))
-        listening = asyncio.ensure_future(anext(provider.events(world.owner)))
+    """An event subscriber sends nothing, so only TCP keepalive can detect a dead host."""
+    authority = CertificateAuthority()
+    async with relay(harness.url, mutual_tls(authority, tmp_path)) as engine:
+        provider = await registry.register(_tls_registration(authority, authority, engine.port))
+        next_event = asyncio.ensure_future(anext(provider.events(harness.owner)))
 
-        async def is_asked() -> bool:
+        async def has_keepalive() -> bool:
             return _timers(engine.port) == {"keepalive"}
 
-        await eventually(is_asked, "all connections are asked for a sign of life")
-        listening.cancel()
+        await eventually(has_keepalive, "all connections have a keepalive timer")
+        next_event.cancel()
 
 
 def _timers(port: int) -> set[str]:
-    """What the connections that lead to this port wait for, by proc_net_tcp.rst of Linux."""
+    """Return the active timers of the connections to this port (see proc_net_tcp.rst in Linux)."""
     lines = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
-    names = {"00": "nothing", "01": "an answer", "02": "keepalive"}
-    to = [timer for _, _, there, state, _, timer, *_ in lines if (there[-4:], state) == (f"{port:04X}", "01")]
+    names = {"00": "none", "01": "retransmit", "02": "keepalive"}
+    to = [
+        timer
+        for _, _, remote_address, state, _, timer, *_ in lines
+        if (remote_address[-4:], state) == (f"{port:04X}", "01")
+    ]
     return {names.get(timer[:2], timer) for timer in to}
 
 
-async def test_an_engine_behind_ssh(world: DockerWorld, registry: ProviderRegistry, tmp_path: Path) -> None:
-    async with ssh_host(world.url, tmp_path) as host:
-        given = _ssh(host.url, host.known_hosts)
-        registry = _with_secret(world, host.key)
-        provider = await registry.register(given)
-        health = await provider.check()
+async def test_works_over_ssh(harness: DockerHarness, registry: ProviderRegistry, tmp_path: Path) -> None:
+    async with ssh_host(harness.url, tmp_path) as host:
+        registration = _ssh_registration(host.url, host.known_hosts)
+        registry = _registry_with_secret(harness, host.key)
+        provider = await registry.register(registration)
+        health = await provider.check_health()
         assert (health.reachable, health.problem) == (True, "")
-        await _everything_works(world, provider)
-        scratch = await _scratch_server(world, provider)
-        await _until(provider, scratch, HTTP)
-        await _until(provider, scratch, TCP)
+        await _exercise_provider(harness, provider)
+        scratch = await _scratch_server(harness, provider)
+        await _until_ready(provider, scratch, HTTP)
+        await _until_ready(provider, scratch, TCP)
         closed = await provider.probe(scratch, HealthCheck(type="tcp", port=9))
         assert not closed.ready
         await registry.aclose()
 
 
-async def test_what_ssh_refuses(world: DockerWorld, tmp_path: Path) -> None:
-    async with ssh_host(world.url, tmp_path) as host:
-        registry = _with_secret(world, host.key)
-        unknown_host = await registry.try_out(_ssh(host.url, "elsewhere ssh-ed25519 AAAA"))
+async def test_ssh_errors_have_hints(harness: DockerHarness, tmp_path: Path) -> None:
+    async with ssh_host(harness.url, tmp_path) as host:
+        registry = _registry_with_secret(harness, host.key)
+        unknown_host = await _check_registration(registry, _ssh_registration(host.url, "elsewhere ssh-ed25519 AAAA"))
         assert not unknown_host.reachable
         assert "known_hosts" in unknown_host.hint
-        wrong_path = await registry.try_out(_ssh(host.url + ".missing", host.known_hosts))
+        wrong_path = await _check_registration(registry, _ssh_registration(host.url + ".missing", host.known_hosts))
         assert not wrong_path.reachable
         assert wrong_path.hint
-        wrong_key = await _with_secret(world, "no key").try_out(_ssh(host.url, host.known_hosts))
+        wrong_key = await _check_registration(
+            _registry_with_secret(harness, "no key"), _ssh_registration(host.url, host.known_hosts)
+        )
         assert not wrong_key.reachable
         assert "authorized_keys" in wrong_key.hint
 
 
-async def test_a_port_that_cannot_be_looked_at(world: DockerWorld, registry: ProviderRegistry) -> None:
-    """A remote engine, an unpublished port, and an image with nothing but its program."""
-    async with relay(world.url) as engine:
-        provider = await registry.register(_plain(engine.port))
-        name = await _scratch_server(world, provider)
+async def test_unreachable_port_cannot_be_checked(harness: DockerHarness, registry: ProviderRegistry) -> None:
+    """The engine is remote, the port is not published, and the image has only its binary."""
+    async with relay(harness.url) as engine:
+        provider = await registry.register(_insecure_registration(engine.port))
+        name = await _scratch_server(harness, provider)
         probed = await provider.probe(name, HTTP)
         assert not probed.ready
-        assert "can't be checked" in probed.detail
+        assert "can't check port" in probed.detail
 
 
-async def test_a_port_is_looked_at_from_beside_it(world: DockerWorld) -> None:
-    """The same with a companion there, which also asks."""
+async def test_probes_through_gateway_container(harness: DockerHarness) -> None:
+    """The same setup can be checked through a gateway container."""
     registry = ProviderRegistry(
         node="here",
-        owner=world.owner,
+        owner=harness.owner,
         secrets=PlainSecrets(),
-        docker=DockerOptions(companion=Base("debian:bookworm-slim")),
+        docker=DockerOptions(gateway_image=GatewayImage("debian:bookworm-slim")),
     )
-    async with relay(world.url) as engine:
-        provider = await registry.register(_plain(engine.port))
+    async with relay(harness.url) as engine:
+        provider = await registry.register(_insecure_registration(engine.port))
         assert isinstance(provider, DockerProvider)
-        assert provider.companion
-        await provider.companion.ensure("debian:bookworm-slim", ("sleep", "1000000"), replace=False)
-        assert await provider.instances(world.owner) == []
-        name = await _scratch_server(world, provider)
-        await _until(provider, name, TCP)
-        await _until(provider, name, HTTP)
+        assert provider.gateway_container
+        await provider.gateway_container.ensure("debian:bookworm-slim", ("sleep", "1000000"), replace=False)
+        assert await provider.list_instances(harness.owner) == []
+        name = await _scratch_server(harness, provider)
+        await _until_ready(provider, name, TCP)
+        await _until_ready(provider, name, HTTP)
         assert "status" in (await provider.probe(name, HTTP)).detail
         refused = await provider.probe(name, HealthCheck(type="tcp", port=9))
         assert (refused.ready, "refused" in refused.detail) == (False, True)
-        assert [each.name for each in await provider.instances(world.owner)] == [name]
-        assert [each.instance for each in await provider.usage(world.owner)] == [name]
+        assert [each.name for each in await provider.list_instances(harness.owner)] == [name]
+        assert [each.instance for each in await provider.usage(harness.owner)] == [name]
         await registry.aclose()
 
 
 # The registry.
 
 
-async def test_the_local_engine_is_found(world: DockerWorld, registry: ProviderRegistry) -> None:
-    assert await registry.find_docker(["unix:///nonexistent.sock"]) is None
+async def test_discovers_local_engine(harness: DockerHarness, registry: ProviderRegistry) -> None:
+    assert await registry.discover_local_docker(["unix:///nonexistent.sock"]) is None
     assert registry.all() == []
-    found = await registry.find_docker(["unix:///nonexistent.sock", world.url])
-    assert found is registry.get(LOCAL)
-    assert (found.info.id, found.info.home, found.info.origin) == (LOCAL, "here", "internal")
+    found = await registry.discover_local_docker(["unix:///nonexistent.sock", harness.url])
+    assert found is registry.get(LOCAL_PROVIDER_ID)
+    assert (found.info.id, found.info.home, found.info.origin) == (LOCAL_PROVIDER_ID, "here", "internal")
     assert found.info.architecture in ("amd64", "arm64")
-    assert await registry.find_docker(["unix:///nonexistent.sock"]) is found
+    assert await registry.discover_local_docker(["unix:///nonexistent.sock"]) is found
 
 
-async def test_registering_twice_and_forgetting(registry: ProviderRegistry) -> None:
-    given = _plain(1)
-    await registry.register(given)
-    with pytest.raises(AlreadyExists, match=given.id):
-        await registry.register(given)
-    await registry.forget(given.id)
-    await registry.forget(given.id)
-    with pytest.raises(NotFound, match=given.id):
-        registry.get(given.id)
+async def test_rejects_duplicate_registration_and_unregisters(registry: ProviderRegistry) -> None:
+    registration = _insecure_registration(1)
+    await registry.register(registration)
+    with pytest.raises(AlreadyExists, match=registration.id):
+        await registry.register(registration)
+    await registry.unregister(registration.id)
+    await registry.unregister(registration.id)
+    with pytest.raises(NotFound, match=registration.id):
+        registry.get(registration.id)
 
 
-async def _everything_works(world: DockerWorld, provider: Provider) -> None:
-    """On an engine elsewhere: an image carried there, deploy, probe, logs, events, usage, capacity, remove."""
-    image, source = await world.image_elsewhere()
+async def _check_registration(registry: ProviderRegistry, registration: ProviderRegistration) -> ProviderHealth:
+    provider = await registry.register(registration)
+    try:
+        return await provider.check_health()
+    finally:
+        await registry.unregister(registration.id)
+
+
+async def _exercise_provider(harness: DockerHarness, provider: Provider) -> None:
+    """Exercise a remote engine: image transfer, deploy, probe, logs, events, usage, capacity and remove."""
+    image, source = await harness.missing_image()
     await provider.ensure_image(image, source)
-    heard = asyncio.create_task(_kinds_until_death(provider.events(world.owner)))
-    port = await world.free_port()
-    inside = await provider.deploy(spec_of(world, image=image))
-    published = await provider.deploy(spec_of(world, "api", ports=(PortBinding(port=PORT, host_port=port),)))
+    event_kinds = asyncio.create_task(_kinds_until_death(provider.events(harness.owner)))
+    port = await harness.free_port()
+    inside = await provider.deploy(instance_spec(harness, image=image))
+    published = await provider.deploy(instance_spec(harness, "api", ports=(PortBinding(port=PORT, host_port=port),)))
     for name in (inside.name, published.name):
-        await _until(provider, name, HTTP)
-        await _until(provider, name, TCP)
+        await _until_ready(provider, name, HTTP)
+        await _until_ready(provider, name, TCP)
     assert not (await provider.probe(inside.name, HealthCheck(type="tcp", port=9))).ready
-    assert (await provider.probe(inside.name, _command("true"))).ready
-    assert not await provider.host_port_free(port)
-    await world.say(inside.name, "hello")
+    assert (await provider.probe(inside.name, _command_check("true"))).ready
+    assert not await provider.is_host_port_free(port)
+    await harness.write_log(inside.name, "hello")
     await eventually(lambda: _has_lines(provider, inside.name), "a line")
-    assert len(await provider.usage(world.owner)) == 2
+    assert len(await provider.usage(harness.owner)) == 2
     capacity = await provider.capacity()
     assert capacity.used.memory_bytes > 0
     assert capacity.total == capacity.used + capacity.available
     for name in (inside.name, published.name):
         await provider.remove(name, 1)
-    assert "died" in await asyncio.wait_for(heard, WITHIN_S)
-    await provider.release(world.app, 1)
-    assert not await world.has_network()
+    assert "died" in await asyncio.wait_for(event_kinds, TIMEOUT_S)
+    await provider.release(harness.app, 1)
+    assert not await harness.has_network()
 
 
-async def _scratch_server(world: DockerWorld, provider: Provider) -> str:
-    """An instance of an image that has one program and no other file."""
-    image = f"iarnet-test/{world.app}-scratch:1"
-    world._tags.append(image)
-    await asyncio.to_thread(_import_scratch, world.client, image)
+async def _scratch_server(harness: DockerHarness, provider: Provider) -> str:
+    """Deploy an image that contains only one binary, and return the instance's name."""
+    image = f"iarnet-test/{harness.app}-scratch:1"
+    harness.image_tags.append(image)
+    await asyncio.to_thread(_import_scratch, harness.client, image)
     serve = ("/busybox", "httpd", "-f", "-p", str(PORT))
-    return (await provider.deploy(spec_of(world, "scratch", image=image, command=serve))).name
+    return (await provider.deploy(instance_spec(harness, "scratch", image=image, command=serve))).name
 
 
 def _import_scratch(client: docker.APIClient, image: str) -> None:
-    made = client.create_container(IMAGE)
-    chunks, _ = client.get_archive(made["Id"], "/bin/busybox")
+    container = client.create_container(IMAGE)
+    chunks, _ = client.get_archive(container["Id"], "/bin/busybox")
     with tarfile.open(fileobj=io.BytesIO(b"".join(chunks))) as archive:
-        client.remove_container(made["Id"])
+        client.remove_container(container["Id"])
         packed = io.BytesIO()
         with tarfile.open(fileobj=packed, mode="w") as only:
             member = archive.getmembers()[0]
@@ -616,11 +640,11 @@ def _import_scratch(client: docker.APIClient, image: str) -> None:
     client.import_image_from_data(packed.getvalue(), repository=name, tag=tag)
 
 
-def _tls(trusted: Authority, ours: Authority, port: int) -> ProviderRegistration:
-    certificate, key = ours.issue("node")
+def _tls_registration(trusted: CertificateAuthority, issuer: CertificateAuthority, port: int) -> ProviderRegistration:
+    certificate, key = issuer.issue("node")
     return ProviderRegistration(
-        id="engine-elsewhere",
-        name="Engine elsewhere",
+        id="remote-engine",
+        name="Remote engine",
         type="docker",
         url=f"tcp://127.0.0.1:{port}",
         config={"ca_cert": trusted.pem, "client_cert": certificate},
@@ -628,12 +652,12 @@ def _tls(trusted: Authority, ours: Authority, port: int) -> ProviderRegistration
     )
 
 
-def _plain(port: int) -> ProviderRegistration:
+def _insecure_registration(port: int) -> ProviderRegistration:
     config = {"insecure": "true"}
     return ProviderRegistration(id="plain", name="Plain", type="docker", url=f"tcp://127.0.0.1:{port}", config=config)
 
 
-def _ssh(url: str, known_hosts: str) -> ProviderRegistration:
+def _ssh_registration(url: str, known_hosts: str) -> ProviderRegistration:
     return ProviderRegistration(
         id="behind-ssh",
         name="Behind SSH",
@@ -644,61 +668,61 @@ def _ssh(url: str, known_hosts: str) -> ProviderRegistration:
     )
 
 
-def _with_secret(world: DockerWorld, value: str) -> ProviderRegistry:
+def _registry_with_secret(harness: DockerHarness, value: str) -> ProviderRegistry:
     class OneSecret(PlainSecrets):
         async def get(self, name: str) -> str:
             return value
 
-    return ProviderRegistry(node="here", owner=world.owner, secrets=OneSecret())
+    return ProviderRegistry(node="here", owner=harness.owner, secrets=OneSecret())
 
 
-def _provider(world: DockerWorld, **options: Any) -> DockerProvider:
+def _provider(harness: DockerHarness, **options: Any) -> DockerProvider:
     info = ProviderInfo(id="docker-with-options", name="Docker", type="docker")
-    return DockerProvider(info, Connection(world.url), owner=world.owner, secrets=PlainSecrets(), **options)
+    return DockerProvider(info, EngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), **options)
 
 
 def _ipam(subnet: str) -> docker.types.IPAMConfig:
     return docker.types.IPAMConfig(pool_configs=[docker.types.IPAMPool(subnet=subnet)])
 
 
-def _printing(path: str) -> tuple[str, ...]:
+def _cat(path: str) -> tuple[str, ...]:
     return ("cat", path)
 
 
-def _command(*words: str) -> HealthCheck:
-    return HealthCheck(type="command", command=words, timeout_s=WITHIN_S)
+def _command_check(*args: str) -> HealthCheck:
+    return HealthCheck(type="command", command=args, timeout_s=TIMEOUT_S)
 
 
-def _connecting(host: str | None) -> HealthCheck:
-    return _command("sh", "-c", f"echo | nc -w 1 {host} {PORT}")
+def _connect_check(host: str | None) -> HealthCheck:
+    return _command_check("sh", "-c", f"echo | nc -w 1 {host} {PORT}")
 
 
-async def _until(provider: Provider, name: str, check: HealthCheck) -> None:
+async def _until_ready(provider: Provider, name: str, check: HealthCheck) -> None:
     async def ready() -> bool:
         return (await provider.probe(name, check)).ready
 
-    await eventually(ready, f"{name} answers a {check.type} check")
+    await eventually(ready, f"{name} passes a {check.type} check")
 
 
-async def _until_ended(world: DockerWorld, name: str) -> None:
+async def _until_exited(harness: DockerHarness, name: str) -> None:
     async def ended() -> bool:
-        return (await world.provider.inspect(name)).state == "exited"
+        return (await harness.provider.inspect(name)).state == "exited"
 
-    await eventually(ended, f"{name} ends")
+    await eventually(ended, f"{name} exits")
 
 
-async def _finished(world: DockerWorld, spec: InstanceSpec) -> str:
-    made = await world.provider.deploy(spec)
-    return await _output(world.provider, made.name)
+async def _run_to_completion(harness: DockerHarness, spec: InstanceSpec) -> str:
+    instance = await harness.provider.deploy(spec)
+    return await _output(harness.provider, instance.name)
 
 
 async def _output(provider: Provider, name: str) -> str:
-    """All of it, once the program has ended."""
-    async with asyncio.timeout(WITHIN_S):
-        return "".join(f"{line.text}\n" for line in await _all(provider, name))
+    """Return the complete output after the process has exited."""
+    async with asyncio.timeout(TIMEOUT_S):
+        return "".join(f"{line.text}\n" for line in await _follow_logs(provider, name))
 
 
-async def _all(provider: Provider, name: str) -> list[Any]:
+async def _follow_logs(provider: Provider, name: str) -> list[Any]:
     return [line async for line in provider.logs(name, LogQuery(follow=True))]
 
 

@@ -1,4 +1,4 @@
-"""The doctor sees whether a firewall keeps containers from this machine: with real rules, for a range of its own."""
+"""The `doctor` firewall check against real iptables rules, on a dedicated subnet."""
 
 import os
 import re
@@ -14,12 +14,12 @@ import docker
 import psutil
 import pytest
 
-from iarnet.cli.doctor.docker import engine_checks
-from iarnet.cli.doctor.firewall import LABEL
-from iarnet.cli.doctor.result import Check, Machine
+from iarnet.cli.doctor.docker import check_docker
+from iarnet.cli.doctor.firewall import PROBE_LABEL
+from iarnet.cli.doctor.result import CheckContext, CheckResult
 from iarnet.config.settings import load_settings
-from iarnet.providers.docker.interfaces import interfaces
-from tests.conftest import missing
+from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
 
 pytestmark = pytest.mark.docker
@@ -29,41 +29,39 @@ _COMMENT = "iarnet-test-of-"
 
 @pytest.fixture
 def pool() -> str:
-    """A range that nobody has."""
+    """Return an unused subnet."""
     if os.geteuid() != 0 or not shutil.which("iptables"):
-        missing("the right to set rules (root, with iptables)")
-    _remove_forgotten()
+        skip_missing("permission to set firewall rules (root, with iptables)")
+    _remove_stale_rules()
     while True:
         found = IPv4Network((f"10.211.{secrets.randbelow(256)}.0", 24))
-        if not any(interface.network.overlaps(found) for _, interface in interfaces()):
+        if not any(interface.network.overlaps(found) for _, interface in list_ipv4_interfaces()):
             return str(found)
 
 
 @pytest.mark.parametrize("verdict", ["DROP", "REJECT"])
-def test_a_rule_against_containers_is_seen_and_how_to_add_one_for_them(
-    pool: str, verdict: str, tmp_path: Path
-) -> None:
+def test_detects_blocking_rule_and_suggests_working_fix(pool: str, verdict: str, tmp_path: Path) -> None:
     with _rule(pool, verdict):
-        check = _look(pool, tmp_path)
+        check = _run_firewall_check(pool, tmp_path)
         assert check.state == "fail"
-        assert f"stops what comes from {pool}" in check.says
+        assert f"blocks traffic from {pool}" in check.message
         (offered,) = re.findall(r"`sudo (iptables -I INPUT .*?)`", check.fix)
         _iptables(*offered.split()[1:])
         try:
-            assert _look(pool, tmp_path).state == "ok"
+            assert _run_firewall_check(pool, tmp_path).state == "ok"
         finally:
             _iptables(*offered.replace("-I", "-D", 1).split()[1:])
-    check = _look(pool, tmp_path)
-    assert (check.state, check.says) == ("ok", "containers reach this machine")
+    check = _run_firewall_check(pool, tmp_path)
+    assert (check.state, check.message) == ("ok", "containers can reach the host")
 
 
-def _look(pool: str, directory: Path) -> Check:
+def _run_firewall_check(pool: str, directory: Path) -> CheckResult:
     url = engine_url()
     flags = {"data_dir": str(directory), "docker.host": url, "docker.network_pool": pool}
     settings = load_settings(None, {}, flags, cwd=directory).settings
-    found = {check.name: check for check in engine_checks(Machine(settings, os.environ, running=False))}
+    found = {check.name: check for check in check_docker(CheckContext(settings, os.environ, running=False))}
     client = docker.APIClient(base_url=url, version="auto")
-    mine = {"label": LABEL}
+    mine = {"label": PROBE_LABEL}
     left = [n for n in client.networks(filters=mine) if n["Name"].endswith(f".{os.getpid()}")]
     assert not left
     client.close()
@@ -72,7 +70,7 @@ def _look(pool: str, directory: Path) -> Check:
 
 @contextmanager
 def _rule(pool: str, verdict: str) -> Iterator[None]:
-    """For what comes from the range to the range, and nothing else."""
+    """Add a temporary rule that matches only traffic within the subnet."""
     rule = ["INPUT", "-s", pool, "-d", pool, "-j", verdict, "-m", "comment", "--comment", f"{_COMMENT}{os.getpid()}"]
     _iptables("-I", *rule)
     try:
@@ -81,8 +79,8 @@ def _rule(pool: str, verdict: str) -> Iterator[None]:
         _iptables("-D", *rule)
 
 
-def _remove_forgotten() -> None:
-    """The rules of a run that was killed."""
+def _remove_stale_rules() -> None:
+    """Remove rules that a killed test run left behind."""
     for line in _iptables("-S", "INPUT").splitlines():
         found = re.search(rf"{_COMMENT}(\d+)", line)
         if found and not psutil.pid_exists(int(found[1])):

@@ -1,4 +1,4 @@
-"""What goes on when Envoy dies, the node is away, or a configuration is refused."""
+"""Gateway behavior when Envoy dies, the node is down, or a configuration is rejected."""
 
 import asyncio
 import os
@@ -11,244 +11,250 @@ import psutil
 import pytest
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable
-from iarnet.gateway.envoy.config.resources import resources
+from iarnet.gateway.envoy.config.resources import build_xds_resources
 from iarnet.gateway.envoy.process import local
 from iarnet.models.source import GitSource
-from iarnet.models.traffic import Backend, Route, Service
-from tests.integration.gateway_world import (
+from iarnet.models.traffic import Route, RouteBackend, Service
+from tests.integration.gateway_harness import (
     PROVIDER,
     WITHIN_S,
-    GatewayWorld,
-    Load,
+    ContinuousLoad,
+    GatewayHarness,
     Replica,
-    ask,
     eventually,
     eventually_closed,
     free_port,
-    gateway_world,
+    http_get,
     instance,
+    run_gateway_harness,
 )
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[GatewayWorld]:
-    async with gateway_world(tmp_path) as made:
-        yield made
+async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:
+    async with run_gateway_harness(tmp_path) as running:
+        yield running
 
 
-async def test_a_killed_envoy_comes_back_with_the_same_configuration(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    keeping = asyncio.create_task(local.keep(world.where, world.envoy, concurrency=2))
+async def test_killed_envoy_restarts_with_same_configuration(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    supervisor = asyncio.create_task(local.supervise_envoy(harness.paths, harness.envoy, concurrency=2))
     try:
-        os.kill(world.envoy.pid, signal.SIGKILL)
+        os.kill(harness.envoy.pid, signal.SIGKILL)
         killed = time.perf_counter()
-        await eventually_answered(world.url, first.name)
-        print(f"\nEnvoy killed: the next answer came after {time.perf_counter() - killed:.2f} s")
-        await world.gateway.drain(first.name, 1.0)
-        assert await ask(world.url) == "503"
+        await eventually_served_by(harness.url, first.name)
+        print(f"\nEnvoy killed: next response after {time.perf_counter() - killed:.2f} s")
+        await harness.gateway.drain(first.name, 1.0)
+        assert await http_get(harness.url) == "503"
     finally:
-        keeping.cancel()
+        supervisor.cancel()
 
 
-async def test_one_of_two_that_dies_unnoticed_is_out_of_rotation_and_no_more_fails(world: GatewayWorld) -> None:
-    await world.serve()
-    first, second = await world.replica(), await world.replica(1, admitted=False)
-    await world.gateway.admit(instance(second, revision=1))
+async def test_ejects_dead_instance_without_node_involvement(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first, second = await harness.replica(), await harness.replica(1, admitted=False)
+    await harness.gateway.admit(instance(second, revision=1))
 
-    async def out() -> bool:
-        return (await world.loads())[first.name].ejected
+    async def is_ejected() -> bool:
+        return (await harness.loads())[first.name].ejected
 
-    async with Load(world.url) as load:
-        await load.more()
-        assert set(load.answers) == {first.name, second.name}
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        assert set(load.responses) == {first.name, second.name}
         await first.stop()
-        await eventually(out)
-        await load.more()
-        assert len(load.failed) <= load.clients, "only what was in flight may fail"
-        assert not (await world.loads())[second.name].ejected
+        await eventually(is_ejected)
+        await load.wait_for_more()
+        assert len(load.failed) <= load.clients, "only in-flight requests may fail"
+        assert not (await harness.loads())[second.name].ejected
     await first.start()
-    await eventually(lambda: _answers(world, first))
+    await eventually(lambda: _is_served_by(harness, first))
 
 
-async def test_traffic_goes_on_while_the_node_is_away(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    async with Load(world.url) as load:
-        await load.more()
-        await world.node_ends()
-        await load.more()
-        accepted = await world.counter("listener_manager.listener_modified")
-        await world.node_begins()
-        second = await world.replica(1)
-        await world.gateway.drain(first.name, WITHIN_S)
+async def test_traffic_continues_while_node_is_down(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        await harness.stop_node()
+        await load.wait_for_more()
+        accepted = await harness.counter("listener_manager.listener_modified")
+        await harness.start_node()
+        second = await harness.replica(1)
+        await harness.gateway.drain(first.name, WITHIN_S)
         await first.stop()
-        await load.more()
+        await load.wait_for_more()
     assert load.failed == []
-    assert load.answers[second.name] > 0
-    assert await world.counter("listener_manager.listener_modified") == accepted
+    assert load.responses[second.name] > 0
+    assert await harness.counter("listener_manager.listener_modified") == accepted
 
 
-async def test_a_connection_that_breaks_while_much_is_under_way_costs_nothing(world: GatewayWorld) -> None:
+async def test_xds_reconnect_during_large_push_loses_nothing(harness: GatewayHarness) -> None:
     apps = [f"app{n}" for n in range(200)]
     for n, app in enumerate(apps):
-        world.ads.put(app, resources(_three(world, n, app), (), (), publish_address="127.0.0.1"))
+        harness.ads.put(
+            app, build_xds_resources(_three_services(harness, n, app), (), (), publish_address="127.0.0.1")
+        )
 
-    async def under_way() -> bool:
-        """Or over already, on a machine where this process was not asked for some time."""
-        return await world.counter("cluster_manager.cluster_added") > 1
+    async def has_started() -> bool:
+        """Also true if the push has already finished because this process was not scheduled for a while."""
+        return await harness.counter("cluster_manager.cluster_added") > 1
 
-    await eventually(under_way)
-    await world.ads.stop()
-    await world.ads.start(world.where.ads)
+    await eventually(has_started)
+    await harness.ads.stop()
+    await harness.ads.start(harness.paths.ads)
     for app in apps:
-        await world.ads.settled(app, WITHIN_S)
+        await harness.ads.wait_until_applied(app, WITHIN_S)
 
 
-async def test_what_was_removed_while_the_node_was_away_goes(world: GatewayWorld) -> None:
-    await world.serve()
-    await world.replica()
-    await world.node_ends()
-    await world.store.traffic.serve("shop", PROVIDER, [])
-    await world.node_begins()
-    await eventually_closed(world.port)
+async def test_applies_removals_made_while_node_was_down(harness: GatewayHarness) -> None:
+    await harness.serve()
+    await harness.replica()
+    await harness.stop_node()
+    await harness.store.traffic.set_services("shop", PROVIDER, [])
+    await harness.start_node()
+    await eventually_closed(harness.port)
 
 
-async def test_a_change_without_envoy_is_unavailable(world: GatewayWorld, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 0.2)
-    await local.stop(world.where)
-    with pytest.raises(GatewayUnavailable, match="No Envoy is connected"):
-        await world.serve()
+async def test_a_change_without_envoy_is_unavailable(
+    harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._APPLY_TIMEOUT_S", 0.2)
+    await local.stop_envoy(harness.paths)
+    with pytest.raises(GatewayUnavailable, match="Envoy is not connected"):
+        await harness.serve()
 
 
-async def test_a_refused_change_says_why_and_the_rest_goes_on(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    taken = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
-    port = taken.sockets[0].getsockname()[1]
-    other = world.service("web", port=free_port())
-    with pytest.raises(GatewayRefused, match="Address already in use") as refusal:
-        await world.serve(world.service(host_port=port), other)
-    assert refusal.value.where == f"shop/127.0.0.1:{port}/tcp"
-    assert await world.store.traffic.services("shop") == [world.service()]
-    assert await ask(world.url) == first.name
+async def test_rejected_change_reports_reason_and_keeps_serving(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    blocker = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
+    port = blocker.sockets[0].getsockname()[1]
+    other = harness.service("web", port=free_port())
+    with pytest.raises(GatewayRefused, match="Address already in use") as raised:
+        await harness.serve(harness.service(host_port=port), other)
+    assert raised.value.where == f"shop/127.0.0.1:{port}/tcp"
+    assert await harness.store.traffic.list_services("shop") == [harness.service()]
+    assert await http_get(harness.url) == first.name
 
-    second = await world.replica(1)
-    await world.gateway.suspend(first.name)
-    assert await ask(world.url) == second.name
+    second = await harness.replica(1)
+    await harness.gateway.suspend(first.name)
+    assert await http_get(harness.url) == second.name
 
-    taken.close()
-    await taken.wait_closed()
-    await world.serve(world.service(host_port=port), other)
-    assert await ask(f"http://127.0.0.1:{port}") == second.name
+    blocker.close()
+    await blocker.wait_closed()
+    await harness.serve(harness.service(host_port=port), other)
+    assert await http_get(f"http://127.0.0.1:{port}") == second.name
 
 
-async def test_a_refusal_is_the_sentence_that_says_why(world: GatewayWorld) -> None:
-    """Envoy puts before it all that it refuses."""
-    await world.serve()
-    to = (Backend(component="api"),)
-    await world.store.traffic.put_route(
+async def test_rejection_message_contains_only_the_cause(harness: GatewayHarness) -> None:
+    """Envoy's error detail starts with a dump of the rejected resource, which must be dropped."""
+    await harness.serve()
+    to = (RouteBackend(component="api"),)
+    await harness.store.traffic.put_route(
         Route(id="r", app="shop", component="api", to=to, headers={"not\na name": "x"})
     )
-    with pytest.raises(GatewayRefused) as refusal:
-        await world.gateway.refresh("shop")
-    why = r'HeaderMatcherValidationError.Name: value does not match regex pattern "^[^\x00\n\r]*$"'
-    assert refusal.value.message == f"Envoy does not accept shop/127.0.0.1:{world.port}/tcp: {why}"
+    with pytest.raises(GatewayRefused) as raised:
+        await harness.gateway.refresh("shop")
+    reason = r'HeaderMatcherValidationError.Name: value does not match regex pattern "^[^\x00\n\r]*$"'
+    assert raised.value.message == f"Envoy rejected shop/127.0.0.1:{harness.port}/tcp: {reason}"
 
 
-async def test_what_is_published_at_all_addresses_may_have_the_port_that_a_neighbour_asks_for(
-    world: GatewayWorld,
+async def test_published_and_internal_listener_can_share_port(
+    harness: GatewayHarness,
 ) -> None:
-    """`ports: ["8080:8080"]`. An Envoy that can't listen where it could bind does not survive that."""
-    await world.node_ends()
-    world.publish_address = "0.0.0.0"
-    await world.node_begins()
+    """Covers `ports: ["8080:8080"]`. Envoy crashes if it can bind a socket but not listen on it."""
+    await harness.stop_node()
+    harness.publish_address = "0.0.0.0"
+    await harness.start_node()
     port = free_port()
-    await world.serve(world.service(), world.service("web", port=port, host_port=port))
-    first = await world.replica()
+    await harness.serve(harness.service(), harness.service("web", port=port, host_port=port))
+    first = await harness.replica()
     for _ in range(2):
-        assert await ask(world.url) == first.name
+        assert await http_get(harness.url) == first.name
         for address in ("127.0.0.1", "127.0.0.9"):
-            _, user = await asyncio.open_connection(address, port)
-            user.close()
-        await local.stop(world.where)
-        world.envoy = await local.start(world.where)
-        await eventually_answered(world.url, first.name)
+            _, client = await asyncio.open_connection(address, port)
+            client.close()
+        await local.stop_envoy(harness.paths)
+        harness.envoy = await local.start_envoy(harness.paths)
+        await eventually_served_by(harness.url, first.name)
 
 
-async def test_a_new_app_that_is_refused_leaves_nothing(world: GatewayWorld) -> None:
-    taken = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
+async def test_rejected_new_app_leaves_no_listener(harness: GatewayHarness) -> None:
+    blocker = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", 0)
     with pytest.raises(GatewayRefused):
-        await world.serve(world.service(host_port=taken.sockets[0].getsockname()[1]))
-    await eventually_closed(world.port)
-    taken.close()
+        await harness.serve(harness.service(host_port=blocker.sockets[0].getsockname()[1]))
+    await eventually_closed(harness.port)
+    blocker.close()
 
 
-async def test_a_port_lost_while_both_were_away_costs_only_itself(
-    world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
+async def test_port_taken_during_downtime_affects_only_its_listener(
+    harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._AGAIN_S", 0.2)
+    monkeypatch.setattr("iarnet.gateway.envoy.xds.server._RETRY_INTERVAL_S", 0.2)
     published = free_port()
-    await world.serve(world.service(host_port=published))
-    first = await world.replica()
-    await world.node_ends()
-    await local.stop(world.where)
-    taken = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", published)
-    world.envoy = await local.start(world.where)
-    await world.node_begins()
-    await eventually_answered(world.url, first.name)
+    await harness.serve(harness.service(host_port=published))
+    first = await harness.replica()
+    await harness.stop_node()
+    await local.stop_envoy(harness.paths)
+    blocker = await asyncio.start_server(lambda reader, writer: writer.close(), "127.0.0.1", published)
+    harness.envoy = await local.start_envoy(harness.paths)
+    await harness.start_node()
+    await eventually_served_by(harness.url, first.name)
 
-    second = await world.replica(1)
-    await world.gateway.suspend(first.name)
-    assert await ask(world.url) == second.name
-    why = f"its port {published} is not opened: cannot bind '127.0.0.1:{published}': Address already in use"
+    second = await harness.replica(1)
+    await harness.gateway.suspend(first.name)
+    assert await http_get(harness.url) == second.name
+    reason = f"cannot open port {published}: cannot bind '127.0.0.1:{published}': Address already in use"
     for app in ("shop", ""):
-        assert await world.gateway.closed(app) == {world.service().name: why}
+        assert await harness.gateway.service_bind_errors(app) == {harness.service().name: reason}
 
-    taken.close()
-    await taken.wait_closed()
-    await eventually_answered(f"http://127.0.0.1:{published}", second.name)
-    assert await world.gateway.closed() == {}
+    blocker.close()
+    await blocker.wait_closed()
+    await eventually_served_by(f"http://127.0.0.1:{published}", second.name)
+    assert await harness.gateway.service_bind_errors() == {}
 
 
-async def test_a_changed_protocol_is_taken_over_with_the_same_endpoints(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
+async def test_protocol_change_keeps_endpoints(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
     for protocol in ("tcp", "http", "grpc", "http"):
-        await world.serve(world.service(protocol=protocol))
-        assert await ask(world.url) == first.name
+        await harness.serve(harness.service(protocol=protocol))
+        assert await http_get(harness.url) == first.name
 
 
-async def test_a_thousand_services(world: GatewayWorld, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 120.0)
+async def test_a_thousand_services(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._APPLY_TIMEOUT_S", 120.0)
     apps = [f"app{n}" for n in range(350)]
     for app in apps:
-        await world.store.apps.create(app, GitSource(url="https://example.org/app.git"))
-    begun = time.perf_counter()
-    await asyncio.gather(*(world.gateway.serve(app, PROVIDER, _three(world, n, app)) for n, app in enumerate(apps)))
-    print(f"\n{len(apps)} apps with 3 services each: served after {time.perf_counter() - begun:.1f} s")
-    print(f"Envoy: {psutil.Process(world.envoy.pid).memory_info().rss / 2**20:.0f} MiB")
+        await harness.store.apps.create(app, GitSource(url="https://example.org/app.git"))
+    started_at = time.perf_counter()
+    await asyncio.gather(
+        *(harness.gateway.serve(app, PROVIDER, _three_services(harness, n, app)) for n, app in enumerate(apps))
+    )
+    print(f"\n{len(apps)} apps with 3 services each: served after {time.perf_counter() - started_at:.1f} s")
+    print(f"Envoy: {psutil.Process(harness.envoy.pid).memory_info().rss / 2**20:.0f} MiB")
 
-    begun = time.perf_counter()
-    await world.serve()
-    first = await world.replica()
-    assert await ask(world.url) == first.name
-    print(f"one more app, its instance and a first answer: {(time.perf_counter() - begun) * 1000:.0f} ms")
-    await world.gateway.loads()
+    started_at = time.perf_counter()
+    await harness.serve()
+    first = await harness.replica()
+    assert await http_get(harness.url) == first.name
+    print(f"one more app, its instance and a first response: {(time.perf_counter() - started_at) * 1000:.0f} ms")
+    await harness.gateway.endpoint_loads()
 
 
-def _three(world: GatewayWorld, number: int, app: str) -> list[Service]:
-    """Each app on an address of its own, as on its own network."""
+def _three_services(harness: GatewayHarness, number: int, app: str) -> list[Service]:
+    """Return three services on the app's own address, as on its own network."""
     address = f"127.1.{number // 250}.{number % 250 + 1}"
-    return [world.service(c, app=app, address=address, port=20000 + n) for n, c in enumerate(("api", "web", "db"))]
+    return [harness.service(c, app=app, address=address, port=20000 + n) for n, c in enumerate(("api", "web", "db"))]
 
 
-async def _answers(world: GatewayWorld, replica: Replica) -> bool:
-    return await ask(world.url) == replica.name
+async def _is_served_by(harness: GatewayHarness, replica: Replica) -> bool:
+    return await http_get(harness.url) == replica.name
 
 
-async def eventually_answered(url: str, by: str) -> None:
-    async def answered() -> bool:
-        return await ask(url) == by
+async def eventually_served_by(url: str, name: str) -> None:
+    async def responds() -> bool:
+        return await http_get(url) == name
 
-    await eventually(answered)
+    await eventually(responds)

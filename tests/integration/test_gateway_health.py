@@ -1,4 +1,4 @@
-"""Who gets requests by what Envoy's own checks find, and who hears of that."""
+"""Routing by Envoy's active health checks, and reporting of their results to the node."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -8,20 +8,20 @@ import grpc
 import pytest
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.config.clusters import IDLE_S
+from iarnet.gateway.envoy.config.clusters import UPSTREAM_IDLE_TIMEOUT_S
 from iarnet.gateway.envoy.process import local
 from iarnet.models.component import HealthCheck
-from tests.integration.gateway_world import (
+from tests.integration.gateway_harness import (
     GIT,
     PROVIDER,
     WITHIN_S,
-    GatewayWorld,
-    Load,
+    ContinuousLoad,
+    GatewayHarness,
     Replica,
-    ask,
     eventually,
-    gateway_world,
+    http_get,
     instance,
+    run_gateway_harness,
 )
 from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer
 
@@ -32,354 +32,352 @@ def http(path: str, timeout_s: float = WITHIN_S) -> HealthCheck:
     return HealthCheck(type="http", path=path, interval_s=0.4, timeout_s=timeout_s, retries=2)
 
 
-HANGS = http("/slow", timeout_s=1.0)
-"""Soon noticed, and yet not mistaken for a machine that is busy."""
+HANG_CHECK = http("/slow", timeout_s=1.0)
+"""A timeout that detects a hang quickly, but is not triggered by a busy machine."""
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[GatewayWorld]:
-    async with gateway_world(tmp_path) as made:
-        yield made
+async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:
+    async with run_gateway_harness(tmp_path) as running:
+        yield running
 
 
-async def well(world: GatewayWorld, number: int = 0, *, admitted: bool = True) -> Replica:
-    """One whose `/slow` is quick, until `go` is cleared."""
-    made = await world.replica(number, admitted=False)
-    made.go.set()
+async def healthy_replica(harness: GatewayHarness, number: int = 0, *, admitted: bool = True) -> Replica:
+    """Start a replica whose `/slow` responds immediately until `release` is cleared."""
+    replica = await harness.replica(number, admitted=False)
+    replica.release.set()
     if admitted:
-        await world.gateway.admit(instance(made))
-    return made
+        await harness.gateway.admit(instance(replica))
+    return replica
 
 
-async def eventually_silent(world: GatewayWorld, replica: Replica, *, silent: bool = True) -> None:
-    """As the node hears it."""
+async def eventually_check_fails(harness: GatewayHarness, replica: Replica, *, failing: bool = True) -> None:
+    """Wait until the gateway reports the replica as failing, or as passing if `failing` is false."""
 
-    async def seen() -> bool:
-        return (await world.gateway.checks()).get(replica.name) is not silent
+    async def matches() -> bool:
+        return (await harness.gateway.health_check_results()).get(replica.name) is not failing
 
-    await eventually(seen)
+    await eventually(matches)
 
 
-async def test_one_that_hangs_leaves_and_comes_back(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=HANGS))
-    first, second = await well(world), await well(world, 1)
-    async with Load(world.url) as load:
-        await load.more()
-        first.go.clear()
-        await eventually_silent(world, first)
-        assert not (await world.loads())[first.name].healthy
-        before = first.asked
-        await load.more()
-        assert first.asked == before
-        first.go.set()
-        await eventually_silent(world, first, silent=False)
-        assert (await world.loads())[first.name].healthy
-        await load.more()
-        assert first.asked > before
+async def test_hung_instance_is_removed_and_restored(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=HANG_CHECK))
+    first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        first.release.clear()
+        await eventually_check_fails(harness, first)
+        assert not (await harness.loads())[first.name].healthy
+        before = first.request_count
+        await load.wait_for_more()
+        assert first.request_count == before
+        first.release.set()
+        await eventually_check_fails(harness, first, failing=False)
+        assert (await harness.loads())[first.name].healthy
+        await load.wait_for_more()
+        assert first.request_count > before
     assert load.failed == []
-    assert load.answers[second.name] > 0
+    assert load.responses[second.name] > 0
 
 
-async def test_one_that_answers_with_a_failure_leaves_and_comes_back(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/ill")))
-    first, second = await world.replica(), await world.replica(1)
-    first.ill = True
-    await eventually_silent(world, first)
-    assert {await ask(world.url) for _ in range(10)} == {second.name}
-    first.ill = False
-    await eventually_silent(world, first, silent=False)
-    assert {await ask(world.url) for _ in range(40)} == {first.name, second.name}
+async def test_failing_instance_is_removed_and_restored(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/fail")))
+    first, second = await harness.replica(), await harness.replica(1)
+    first.failing = True
+    await eventually_check_fails(harness, first)
+    assert {await http_get(harness.url) for _ in range(10)} == {second.name}
+    first.failing = False
+    await eventually_check_fails(harness, first, failing=False)
+    assert {await http_get(harness.url) for _ in range(40)} == {first.name, second.name}
 
 
-async def test_one_failure_alone_is_none(world: GatewayWorld) -> None:
-    """Also an answer with 500, for which Envoy would not wait for a second one by itself."""
-    check = http("/ill").model_copy(update={"retries": 1000})
-    await world.serve(world.service(health=check))
-    first = await world.replica()
-    first.ill = True
-    seen = len(first.checks)
-    await eventually(lambda: len(first.checks) > seen + 3)
-    assert await ask(world.url) == first.name
+async def test_failures_below_threshold_keep_instance(harness: GatewayHarness) -> None:
+    """This includes a 500 response, which by default makes Envoy fail the endpoint at once."""
+    check = http("/fail").model_copy(update={"retries": 1000})
+    await harness.serve(harness.service(health=check))
+    first = await harness.replica()
+    first.failing = True
+    check_count = len(first.health_checks)
+    await eventually(lambda: len(first.health_checks) > check_count + 3)
+    assert await http_get(harness.url) == first.name
 
 
-async def test_what_can_be_connected_to_is_well_by_tcp(world: GatewayWorld) -> None:
-    await world.serve(world.service(protocol="tcp", health=TCP))
-    first, second = await world.replica(), await world.replica(1)
+async def test_tcp_check_follows_connectivity(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(protocol="tcp", health=TCP))
+    first, second = await harness.replica(), await harness.replica(1)
     await first.stop()
-    await eventually_silent(world, first)
-    assert (await world.gateway.checks())[second.name]
+    await eventually_check_fails(harness, first)
+    assert (await harness.gateway.health_check_results())[second.name]
     await first.start()
-    await eventually_silent(world, first, silent=False)
+    await eventually_check_fails(harness, first, failing=False)
 
 
-async def test_who_says_by_grpc_that_it_is_not_serving_leaves_and_comes_back(world: GatewayWorld) -> None:
+async def test_grpc_not_serving_instance_is_removed_and_restored(harness: GatewayHarness) -> None:
     check = HealthCheck(type="grpc", service="shop.Api", interval_s=0.4, timeout_s=WITHIN_S, retries=2)
-    await world.serve(world.service(protocol="grpc", health=check))
-    servers = [HealthServer(f"127.0.0.{n + 2}", world.port) for n in range(2)]
-    replicas = [Replica(f"iarnet-shop-api-r{n + 1}-0", f"127.0.0.{n + 2}", world.port) for n in range(2)]
+    await harness.serve(harness.service(protocol="grpc", health=check))
+    servers = [HealthServer(f"127.0.0.{n + 2}", harness.port) for n in range(2)]
+    replicas = [Replica(f"iarnet-shop-api-r{n + 1}-0", f"127.0.0.{n + 2}", harness.port) for n in range(2)]
     for server, replica in zip(servers, replicas, strict=True):
         server.states = {"shop.Api": SERVING}
         await server.start()
-        await world.gateway.admit(instance(replica))
+        await harness.gateway.admit(instance(replica))
     both = {replica.address for replica in replicas}
-    assert await _names(world.port) == both
+    assert await _grpc_backends(harness.port) == both
     servers[0].states["shop.Api"] = NOT_SERVING
-    await eventually_well(world, replicas[0], well=False)
-    assert await _names(world.port) == {replicas[1].address}
-    assert await world.gateway.checks() == {}, "our own probe says who is to be mended"
+    await eventually_healthy(harness, replicas[0], healthy=False)
+    assert await _grpc_backends(harness.port) == {replicas[1].address}
+    assert await harness.gateway.health_check_results() == {}, "the node's own probe decides about restarts"
     servers[0].states["shop.Api"] = SERVING
-    await eventually_well(world, replicas[0], well=True)
-    assert await _names(world.port) == both
-    assert {service for server in servers for service in server.asked} == {"shop.Api"}
+    await eventually_healthy(harness, replicas[0], healthy=True)
+    assert await _grpc_backends(harness.port) == both
+    assert {service for server in servers for service in server.check_counts} == {"shop.Api"}
     for server in servers:
         await server.stop()
 
 
-async def test_when_nobody_is_well_nobody_is_asked(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=HANGS))
-    first = await well(world)
-    first.go.clear()
-    await eventually_silent(world, first)
-    before = first.asked
-    assert await ask(world.url) == "503"
-    assert first.asked == before
+async def test_returns_503_when_no_instance_is_healthy(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=HANG_CHECK))
+    first = await healthy_replica(harness)
+    first.release.clear()
+    await eventually_check_fails(harness, first)
+    before = first.request_count
+    assert await http_get(harness.url) == "503"
+    assert first.request_count == before
 
 
-async def test_it_asks_as_our_own_probe_does(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/health?deep=1")))
-    first = await world.replica()
-    head = first.checks[0].decode().lower()
+async def test_check_request_matches_readiness_probe(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/health?deep=1")))
+    first = await harness.replica()
+    head = first.health_checks[0].decode().lower()
     assert head.startswith("get /health?deep=1 http/1.1\r\n")
     assert f"\r\nhost: {first.address}:{first.port}\r\n" in head
     assert "envoy" not in head
 
 
-async def test_an_answer_may_take_longer_than_a_connection_may_be_idle(world: GatewayWorld) -> None:
-    slow = await asyncio.start_server(_answers_late, "127.0.0.2", world.port)
-    await world.serve(world.service(health=http("/")))
-    await world.gateway.admit(instance(Replica("iarnet-shop-api-r1-0", "127.0.0.2", world.port)))
-    assert await ask(world.url) == "late"
+async def test_check_may_outlast_idle_timeout(harness: GatewayHarness) -> None:
+    slow = await asyncio.start_server(_respond_slowly, "127.0.0.2", harness.port)
+    await harness.serve(harness.service(health=http("/")))
+    await harness.gateway.admit(instance(Replica("iarnet-shop-api-r1-0", "127.0.0.2", harness.port)))
+    assert await http_get(harness.url) == "late"
     slow.close()
 
 
-async def test_instances_that_are_replaced_under_load_take_over_at_once(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/")))
-    replica = await world.replica()
-    assert await ask(world.url) == replica.name
-    async with Load(world.url) as load:
+async def test_replacement_under_load_loses_no_requests(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/")))
+    replica = await harness.replica()
+    assert await http_get(harness.url) == replica.name
+    async with ContinuousLoad(harness.url) as load:
         for number in range(1, 6):
-            await load.more(50)
-            successor = await world.replica(number)
-            await world.gateway.drain(replica.name, WITHIN_S)
+            await load.wait_for_more(50)
+            successor = await harness.replica(number)
+            await harness.gateway.drain(replica.name, WITHIN_S)
             await replica.stop()
             replica = successor
-        await load.more(50)
+        await load.wait_for_more(50)
     assert load.failed == []
-    assert load.answers[replica.name] > 0
+    assert load.responses[replica.name] > 0
 
 
-async def test_a_check_that_is_new_or_changed_under_load_leaves_no_gap(world: GatewayWorld) -> None:
-    await world.serve()
-    first, second = await well(world), await well(world, 1)
-    async with Load(world.url) as load:
-        for check in (http("/"), HANGS, TCP, None, HANGS):
-            await world.serve(world.service(health=check))
-            await load.more(50)
-        first.go.clear()
-        await eventually_silent(world, first)
-        before = first.asked
-        await load.more(50)
-        assert first.asked == before
+async def test_changing_check_under_load_loses_no_requests(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
+    async with ContinuousLoad(harness.url) as load:
+        for check in (http("/"), HANG_CHECK, TCP, None, HANG_CHECK):
+            await harness.serve(harness.service(health=check))
+            await load.wait_for_more(50)
+        first.release.clear()
+        await eventually_check_fails(harness, first)
+        before = first.request_count
+        await load.wait_for_more(50)
+        assert first.request_count == before
     assert load.failed == []
-    assert load.answers[second.name] > 0
+    assert load.responses[second.name] > 0
 
 
-async def test_requests_wait_until_a_successor_has_passed_its_check(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/slow")))
-    first = await well(world)
-    second = await world.replica(1, admitted=False)
-    async with Load(world.url) as load:
-        await load.more(50)
-        await world.gateway.drain(first.name, WITHIN_S, hold=True)
+async def test_requests_wait_until_a_successor_has_passed_its_check(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/slow")))
+    first = await healthy_replica(harness)
+    second = await harness.replica(1, admitted=False)
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more(50)
+        await harness.gateway.drain(first.name, WITHIN_S, hold=True)
         await first.stop()
-        admission = asyncio.create_task(world.gateway.admit(instance(second)))
-        await eventually(lambda: len(second.checks) > 0)
-        answered = load.total
-        await eventually(lambda: tried(world, 40))
+        admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+        await eventually(lambda: len(second.health_checks) > 0)
+        completed = load.total
+        await eventually(lambda: has_retried(harness, 40))
         assert not admission.done()
-        assert load.total == answered
-        second.go.set()
+        assert load.total == completed
+        second.release.set()
         await admission
-        await load.more(50)
+        await load.wait_for_more(50)
     assert load.failed == []
-    assert [e.instance for e in await world.store.traffic.endpoints("shop")] == [second.name]
+    assert [e.instance for e in await harness.store.traffic.list_endpoints("shop")] == [second.name]
 
 
-async def test_the_end_of_one_that_makes_room_changes_nothing(world: GatewayWorld) -> None:
-    """Its engine tells that it has died, and requests wait all the same."""
-    await world.serve(world.service(health=TCP))
-    first, other = await world.replica(), await world.replica(1)
-    await world.gateway.drain(other.name, 0.2, hold=True)
-    await world.gateway.drain(first.name, WITHIN_S, hold=True)
-    await world.gateway.suspend(first.name)
-    assert {e.state for e in await world.store.traffic.endpoints("shop")} == {"held"}
-    async with Load(world.url) as load:
-        await eventually(lambda: tried(world, 20))
-        await world.gateway.admit(instance(first))
-        await load.more(50)
+async def test_suspend_does_not_affect_held_endpoint(harness: GatewayHarness) -> None:
+    """The provider reports that the held instance died, and requests still wait for its replacement."""
+    await harness.serve(harness.service(health=TCP))
+    first, other = await harness.replica(), await harness.replica(1)
+    await harness.gateway.drain(other.name, 0.2, hold=True)
+    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
+    await harness.gateway.suspend(first.name)
+    assert {e.state for e in await harness.store.traffic.list_endpoints("shop")} == {"held"}
+    async with ContinuousLoad(harness.url) as load:
+        await eventually(lambda: has_retried(harness, 20))
+        await harness.gateway.admit(instance(first))
+        await load.wait_for_more(50)
     assert load.failed == []
 
 
-async def test_one_that_drains_is_not_suspended(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    slow = asyncio.create_task(ask(f"{world.url}/slow"))
+async def test_suspend_does_not_affect_draining_endpoint(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    slow = asyncio.create_task(http_get(f"{harness.url}/slow"))
     await first.busy.wait()
-    draining = asyncio.create_task(world.gateway.drain(first.name, WITHIN_S))
-    await eventually(lambda: state_is(world, "draining"))
-    await world.gateway.suspend(first.name)
-    assert await state_is(world, "draining")
-    first.go.set()
+    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    await eventually(lambda: state_is(harness, "draining"))
+    await harness.gateway.suspend(first.name)
+    assert await state_is(harness, "draining")
+    first.release.set()
     await draining
     assert await slow == first.name
-    assert await world.store.traffic.endpoints("shop") == []
+    assert await harness.store.traffic.list_endpoints("shop") == []
 
 
-async def test_a_connection_outlives_the_suspicion_of_its_instance(world: GatewayWorld) -> None:
-    await world.serve(world.service(protocol="tcp", health=TCP))
-    first = await world.replica()
-    reader, writer = await asyncio.open_connection("127.0.0.1", world.port)
+async def test_connection_survives_suspension(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(protocol="tcp", health=TCP))
+    first = await harness.replica()
+    reader, writer = await asyncio.open_connection("127.0.0.1", harness.port)
     writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nupgrade: websocket\r\n\r\n")
     assert b" 101 " in await reader.readuntil(b"\r\n\r\n")
-    await world.gateway.suspend(first.name)
-    await world.gateway.admit(instance(first))
+    await harness.gateway.suspend(first.name)
+    await harness.gateway.admit(instance(first))
     writer.write(b"still here")
     assert await reader.readexactly(10) == b"still here"
     writer.close()
 
 
-async def test_what_does_not_pass_the_check_is_not_admitted(
-    world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.gateway._SETTLE_S", 0.5)
-    await world.serve(world.service(health=http("/ill", timeout_s=0.2)))
-    first = await world.replica(admitted=False)
-    first.ill = True
-    with pytest.raises(GatewayUnavailable, match="does not pass the gateway's check") as refusal:
-        await world.gateway.admit(instance(first))
-    assert refusal.value.where == first.name
-    first.ill = False
-    await world.gateway.admit(instance(first))
-    assert await ask(world.url) == first.name
+async def test_admit_fails_if_check_does_not_pass(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("iarnet.gateway.envoy.gateway._APPLY_TIMEOUT_S", 0.5)
+    await harness.serve(harness.service(health=http("/fail", timeout_s=0.2)))
+    first = await harness.replica(admitted=False)
+    first.failing = True
+    with pytest.raises(GatewayUnavailable, match="did not pass the gateway's health check") as raised:
+        await harness.gateway.admit(instance(first))
+    assert raised.value.where == first.name
+    first.failing = False
+    await harness.gateway.admit(instance(first))
+    assert await http_get(harness.url) == first.name
 
 
-async def test_one_that_dies_while_it_is_admitted_replaces_nobody(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/slow")))
-    first, second = await well(world), await world.replica(1, admitted=False)
-    await world.gateway.drain(first.name, WITHIN_S, hold=True)
-    admission = asyncio.create_task(world.gateway.admit(instance(second)))
-    await eventually(lambda: len(second.checks) > 0)
-    await world.gateway.suspend(second.name)
+async def test_instance_suspended_during_admission_keeps_held_endpoint(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/slow")))
+    first, second = await healthy_replica(harness), await harness.replica(1, admitted=False)
+    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
+    admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+    await eventually(lambda: len(second.health_checks) > 0)
+    await harness.gateway.suspend(second.name)
     await asyncio.wait_for(admission, WITHIN_S / 2)
-    assert await world.gateway.checks() == {}
-    states = {e.instance: e.state for e in await world.store.traffic.endpoints("shop")}
+    assert await harness.gateway.health_check_results() == {}
+    states = {e.instance: e.state for e in await harness.store.traffic.list_endpoints("shop")}
     assert states == {first.name: "held", second.name: "suspended"}
 
 
-async def test_an_envoy_that_comes_back_waits_for_nobody_who_hangs(world: GatewayWorld) -> None:
+async def test_restarted_envoy_does_not_wait_for_hung_instance(harness: GatewayHarness) -> None:
     apps = [f"app{n}" for n in range(4)]
     for n, app in enumerate(apps):
-        await world.store.apps.create(app, GIT)
-        service = world.service(app=app, address=f"127.3.0.{n + 1}", health=http("/slow", timeout_s=60.0))
-        await world.gateway.serve(app, PROVIDER, [service])
-    hung = Replica("iarnet-app0-api-r1-0", "127.0.0.9", world.port)
+        await harness.store.apps.create(app, GIT)
+        service = harness.service(app=app, address=f"127.3.0.{n + 1}", health=http("/slow", timeout_s=60.0))
+        await harness.gateway.serve(app, PROVIDER, [service])
+    hung = Replica("iarnet-app0-api-r1-0", "127.0.0.9", harness.port)
     await hung.start()
-    hung.go.set()
-    await world.gateway.admit(instance(hung, app="app0"))
-    hung.go.clear()
-    await local.stop(world.where)
-    world.envoy = await local.start(world.where)
+    hung.release.set()
+    await harness.gateway.admit(instance(hung, app="app0"))
+    hung.release.clear()
+    await local.stop_envoy(harness.paths)
+    harness.envoy = await local.start_envoy(harness.paths)
 
     async def all_are_back() -> bool:
-        return {await ask(f"http://127.3.0.{n + 1}:{world.port}") for n in range(4)} == {hung.name, "503"}
+        return {await http_get(f"http://127.3.0.{n + 1}:{harness.port}") for n in range(4)} == {hung.name, "503"}
 
     await eventually(all_are_back)
-    assert await world.gateway.checks() == {hung.name: True}, "it has not failed yet"
+    assert await harness.gateway.health_check_results() == {hung.name: True}, "it has not failed yet"
     await hung.stop()
 
 
-async def test_who_has_not_been_asked_yet_is_not_silent(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=http("/slow")))
-    first, second = await well(world), await world.replica(1, admitted=False)
-    admission = asyncio.create_task(world.gateway.admit(instance(second)))
-    await eventually(lambda: len(second.checks) > 0)
-    assert await world.gateway.checks() == {first.name: True, second.name: True}
-    second.go.set()
+async def test_unchecked_instance_is_not_reported_as_failing(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=http("/slow")))
+    first, second = await healthy_replica(harness), await harness.replica(1, admitted=False)
+    admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+    await eventually(lambda: len(second.health_checks) > 0)
+    assert await harness.gateway.health_check_results() == {first.name: True, second.name: True}
+    second.release.set()
     await admission
 
 
-async def test_the_next_node_knows_who_hangs(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=HANGS))
-    first, second = await well(world), await well(world, 1)
-    first.go.clear()
-    await eventually_silent(world, first)
-    await world.node_ends()
-    await world.node_begins()
-    assert await world.gateway.checks() == {first.name: False, second.name: True}
-    first.go.set()
-    await eventually_silent(world, first, silent=False)
+async def test_restarted_node_reports_failing_instance(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=HANG_CHECK))
+    first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
+    first.release.clear()
+    await eventually_check_fails(harness, first)
+    await harness.stop_node()
+    await harness.start_node()
+    assert await harness.gateway.health_check_results() == {first.name: False, second.name: True}
+    first.release.set()
+    await eventually_check_fails(harness, first, failing=False)
 
 
-async def test_the_next_envoy_tells_who_hangs(world: GatewayWorld) -> None:
-    await world.serve(world.service(health=HANGS))
-    first, second = await well(world), await well(world, 1)
-    await local.stop(world.where)
-    first.go.clear()
-    world.envoy = await local.start(world.where)
-    await eventually_silent(world, first)
-    assert (await world.gateway.checks())[second.name]
+async def test_restarted_envoy_reports_failing_instance(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(health=HANG_CHECK))
+    first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
+    await local.stop_envoy(harness.paths)
+    first.release.clear()
+    harness.envoy = await local.start_envoy(harness.paths)
+    await eventually_check_fails(harness, first)
+    assert (await harness.gateway.health_check_results())[second.name]
 
 
-async def test_a_journal_that_is_begun_anew_loses_nobody(
-    world: GatewayWorld, monkeypatch: pytest.MonkeyPatch
+async def test_health_log_truncation_loses_no_results(
+    harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.envoy.stats.health_events._LONGEST", 1)
-    await world.serve(world.service(health=HANGS))
-    first, second = await well(world), await well(world, 1)
+    monkeypatch.setattr("iarnet.gateway.envoy.stats.health_events._MAX_LOG_BYTES", 1)
+    await harness.serve(harness.service(health=HANG_CHECK))
+    first, second = await healthy_replica(harness), await healthy_replica(harness, 1)
     for _ in range(2):
-        first.go.clear()
-        await eventually_silent(world, first)
-        assert (await world.gateway.checks())[second.name]
-        first.go.set()
-        await eventually_silent(world, first, silent=False)
-    await eventually(lambda: world.where.journal.stat().st_size == 0)
+        first.release.clear()
+        await eventually_check_fails(harness, first)
+        assert (await harness.gateway.health_check_results())[second.name]
+        first.release.set()
+        await eventually_check_fails(harness, first, failing=False)
+    await eventually(lambda: harness.paths.health_log.stat().st_size == 0)
 
 
-async def tried(world: GatewayWorld, times: int) -> bool:
-    return await world.tries() >= times
+async def has_retried(harness: GatewayHarness, times: int) -> bool:
+    return await harness.retry_count() >= times
 
 
-async def state_is(world: GatewayWorld, state: str) -> bool:
-    return {e.state for e in await world.store.traffic.endpoints("shop")} == {state}
+async def state_is(harness: GatewayHarness, state: str) -> bool:
+    return {e.state for e in await harness.store.traffic.list_endpoints("shop")} == {state}
 
 
-async def _answers_late(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _respond_slowly(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     await reader.readuntil(b"\r\n\r\n")
-    await asyncio.sleep(IDLE_S + 0.3)
+    await asyncio.sleep(UPSTREAM_IDLE_TIMEOUT_S + 0.3)
     writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 4\r\nconnection: close\r\n\r\nlate")
     await writer.drain()
     writer.close()
 
 
-async def eventually_well(world: GatewayWorld, replica: Replica, *, well: bool) -> None:
-    async def seen() -> bool:
-        return (await world.loads())[replica.name].healthy is well
+async def eventually_healthy(harness: GatewayHarness, replica: Replica, *, healthy: bool) -> None:
+    async def matches() -> bool:
+        return (await harness.loads())[replica.name].healthy is healthy
 
-    await eventually(seen)
+    await eventually(matches)
 
 
-async def _names(port: int) -> set[str]:
-    """Who answers calls."""
+async def _grpc_backends(port: int) -> set[str]:
+    """Return the names of the servers that handle gRPC calls."""
     async with grpc.aio.insecure_channel(f"127.0.0.1:{port}") as channel:
         call = channel.unary_unary("/shop.Api/Name")
         return {(await call(b"", timeout=WITHIN_S)).decode() for _ in range(40)}

@@ -1,4 +1,4 @@
-"""Where requests go while instances come and go."""
+"""Request routing while instances are admitted, suspended and drained."""
 
 import asyncio
 import os
@@ -9,311 +9,311 @@ from pathlib import Path
 import psutil
 import pytest
 
-from api.schemas.requests import RouteCreation
-from iarnet.models.traffic import Backend, Route
-from tests.integration.gateway_world import (
+from api.schemas.requests import CreateRouteBody
+from iarnet.models.traffic import Route, RouteBackend
+from tests.integration.gateway_harness import (
     PROVIDER,
     WITHIN_S,
-    GatewayWorld,
-    Load,
+    ContinuousLoad,
+    GatewayHarness,
     Replica,
-    ask,
     eventually,
     eventually_closed,
     free_port,
-    gateway_world,
+    http_get,
     instance,
+    run_gateway_harness,
 )
 
 
 @pytest.fixture
-async def world(tmp_path: Path) -> AsyncIterator[GatewayWorld]:
-    async with gateway_world(tmp_path) as made:
-        yield made
+async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:
+    async with run_gateway_harness(tmp_path) as running:
+        yield running
 
 
-async def test_requests_reach_an_admitted_instance(world: GatewayWorld) -> None:
+async def test_requests_reach_an_admitted_instance(harness: GatewayHarness) -> None:
     published = free_port()
-    await world.serve(world.service(host_port=published))
-    first = await world.replica()
-    assert await ask(world.url) == first.name
-    assert await ask(f"http://127.0.0.1:{published}") == first.name
-    [load] = await world.gateway.loads()
+    await harness.serve(harness.service(host_port=published))
+    first = await harness.replica()
+    assert await http_get(harness.url) == first.name
+    assert await http_get(f"http://127.0.0.1:{published}") == first.name
+    [load] = await harness.gateway.endpoint_loads()
     assert (load.instance, load.requests_total, load.requests, load.healthy) == (first.name, 2, 0, True)
 
 
-async def test_each_thread_has_as_many_connections(world: GatewayWorld) -> None:
-    await world.serve()
-    writers = [(await asyncio.open_connection("127.0.0.1", world.port))[1] for _ in range(20)]
-    # One that looked whether the port is open may have been counted, too.
-    await eventually(lambda: sorted(connections_of_threads(world)) in ([10, 10], [9, 11]))
+async def test_balances_connections_across_threads(harness: GatewayHarness) -> None:
+    await harness.serve()
+    writers = [(await asyncio.open_connection("127.0.0.1", harness.port))[1] for _ in range(20)]
+    # A connection that only probed the port may have been counted too.
+    await eventually(lambda: sorted(connections_of_threads(harness)) in ([10, 10], [9, 11]))
     for writer in writers:
         writer.close()
 
 
-async def test_a_swap_under_load_loses_nothing(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    async with Load(world.url) as load:
-        await load.more()
-        second = await world.replica(1)
-        await load.more()
-        await world.gateway.drain(first.name, WITHIN_S)
+async def test_a_swap_under_load_loses_nothing(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        second = await harness.replica(1)
+        await load.wait_for_more()
+        await harness.gateway.drain(first.name, WITHIN_S)
         await first.stop()
-        await load.more()
+        await load.wait_for_more()
     assert load.failed == []
-    assert load.answers[first.name] > 0
-    assert load.answers[second.name] > 0
-    assert [e.instance for e in await world.store.traffic.endpoints("shop")] == [second.name]
+    assert load.responses[first.name] > 0
+    assert load.responses[second.name] > 0
+    assert [e.instance for e in await harness.store.traffic.list_endpoints("shop")] == [second.name]
 
 
-async def test_a_suspended_one_gets_nothing_until_it_is_admitted_again(world: GatewayWorld) -> None:
-    await world.serve()
-    first, second = await world.replica(), await world.replica(1)
-    async with Load(world.url) as load:
-        await load.more()
-        await world.gateway.suspend(first.name)
-        before = first.asked
-        await load.more()
-        assert first.asked <= before + 8  # what was on its way
-        await world.gateway.admit(instance(first))
-        await eventually(lambda: first.asked > before + 20)
+async def test_suspended_instance_gets_no_requests_until_readmitted(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first, second = await harness.replica(), await harness.replica(1)
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        await harness.gateway.suspend(first.name)
+        before = first.request_count
+        await load.wait_for_more()
+        assert first.request_count <= before + 8  # requests that were already in flight
+        await harness.gateway.admit(instance(first))
+        await eventually(lambda: first.request_count > before + 20)
     assert load.failed == []
-    assert load.answers[second.name] > 0
+    assert load.responses[second.name] > 0
 
 
-async def test_an_instance_gets_the_weight_it_was_given_also_at_a_new_address(world: GatewayWorld) -> None:
-    await world.serve()
-    first, second = await world.replica(), await world.replica(1, admitted=False)
-    [endpoint] = await world.store.traffic.endpoints("shop")
-    await world.store.traffic.put_endpoint(endpoint.model_copy(update={"weight": 7}))
-    await world.gateway.refresh("shop")
-    await world.gateway.admit(instance(first, address=second.address))
-    [endpoint] = await world.store.traffic.endpoints("shop")
+async def test_weight_survives_address_change(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first, second = await harness.replica(), await harness.replica(1, admitted=False)
+    [endpoint] = await harness.store.traffic.list_endpoints("shop")
+    await harness.store.traffic.put_endpoint(endpoint.model_copy(update={"weight": 7}))
+    await harness.gateway.refresh("shop")
+    await harness.gateway.admit(instance(first, address=second.address))
+    [endpoint] = await harness.store.traffic.list_endpoints("shop")
     assert (endpoint.weight, endpoint.address) == (7, second.address)
-    assert await ask(world.url) == second.name
+    assert await http_get(harness.url) == second.name
 
 
-async def test_a_route_may_be_as_long_as_the_api_allows(world: GatewayWorld) -> None:
-    await world.serve()
-    await world.replica()
+async def test_a_route_may_be_as_long_as_the_api_allows(harness: GatewayHarness) -> None:
+    await harness.serve()
+    await harness.replica()
     hosts = tuple(f"{'.'.join(['a' * 60] * 4)}.h{n}.org" for n in range(20))
     cookies = {f"cookie-{n}-{'c' * 110}": "(" * 255 for n in range(20)}
-    body = RouteCreation(app="shop", component="api", to=(Backend(component="api"),), hosts=hosts, cookies=cookies)
-    await world.store.traffic.put_route(Route(**body.model_dump() | {"id": "long"}))
-    await world.gateway.refresh("shop")
+    body = CreateRouteBody(
+        app="shop", component="api", to=(RouteBackend(component="api"),), hosts=hosts, cookies=cookies
+    )
+    await harness.store.traffic.put_route(Route(**body.model_dump() | {"id": "long"}))
+    await harness.gateway.refresh("shop")
 
 
-async def test_draining_waits_for_a_slow_request(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    slow = asyncio.create_task(ask(f"{world.url}/slow"))
+async def test_draining_waits_for_a_slow_request(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    slow = asyncio.create_task(http_get(f"{harness.url}/slow"))
     await first.busy.wait()
-    second = await world.replica(1)
-    draining = asyncio.create_task(world.gateway.drain(first.name, WITHIN_S))
-    await eventually_draining(world, first.name)
-    assert {await ask(world.url) for _ in range(10)} == {second.name}
+    second = await harness.replica(1)
+    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    await eventually_draining(harness, first.name)
+    assert {await http_get(harness.url) for _ in range(10)} == {second.name}
     assert not draining.done()
-    first.go.set()
+    first.release.set()
     await draining
     assert await slow == first.name
 
 
-async def test_draining_waits_for_an_upgraded_connection_until_its_time_is_over(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    reader, writer = await asyncio.open_connection("127.0.0.1", world.port)
+async def test_draining_waits_for_upgraded_connection_until_timeout(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    reader, writer = await asyncio.open_connection("127.0.0.1", harness.port)
     writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n")
     assert b" 101 " in await reader.readuntil(b"\r\n\r\n")
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(world.gateway.drain(first.name, WITHIN_S), 0.5)
+        await asyncio.wait_for(harness.gateway.drain(first.name, WITHIN_S), 0.5)
     writer.write(b"still here")
     assert await reader.readexactly(10) == b"still here"
-    await world.gateway.drain(first.name, 0.2)
-    assert await world.store.traffic.endpoints("shop") == []
+    await harness.gateway.drain(first.name, 0.2)
+    assert await harness.store.traffic.list_endpoints("shop") == []
     writer.close()
 
 
-async def test_draining_ends_with_the_last_tcp_connection(world: GatewayWorld) -> None:
-    await world.serve(world.service(protocol="tcp"))
-    first = await world.replica()
-    _, writer = await asyncio.open_connection("127.0.0.1", world.port)
-    await eventually_busy(world, first.name)
-    draining = asyncio.create_task(world.gateway.drain(first.name, WITHIN_S))
-    await eventually_draining(world, first.name)
+async def test_draining_ends_with_the_last_tcp_connection(harness: GatewayHarness) -> None:
+    await harness.serve(harness.service(protocol="tcp"))
+    first = await harness.replica()
+    _, writer = await asyncio.open_connection("127.0.0.1", harness.port)
+    await eventually_busy(harness, first.name)
+    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    await eventually_draining(harness, first.name)
     assert not draining.done()
     writer.close()
     await draining
 
 
-async def test_requests_wait_for_the_successor_of_one_that_makes_room(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
-    async with Load(world.url) as load:
-        await load.more()
-        await world.gateway.drain(first.name, WITHIN_S, hold=True)
+async def test_requests_wait_for_replacement_of_held_instance(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        await harness.gateway.drain(first.name, WITHIN_S, hold=True)
         await first.stop()
-        await eventually_tried_again(world, 40)
-        second = await world.replica(1)
-        await load.more()
+        await eventually_retried(harness, 40)
+        second = await harness.replica(1)
+        await load.wait_for_more()
     assert load.failed == []
-    assert [e.instance for e in await world.store.traffic.endpoints("shop")] == [second.name]
+    assert [e.instance for e in await harness.store.traffic.list_endpoints("shop")] == [second.name]
 
 
-async def test_a_route_says_how_often_a_request_is_sent_again(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica()
+async def test_route_overrides_retry_count(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica()
     for path, retries in (("none", 0), ("few", 3), ("all", None)):
-        to = (Backend(component="api"),)
+        to = (RouteBackend(component="api"),)
         route = Route(id=path, app="shop", component="api", path=f"/{path}", to=to, retries=retries)
-        await world.store.traffic.put_route(route)
-    await world.gateway.refresh("shop")
-    await world.gateway.drain(first.name, WITHIN_S, hold=True)
+        await harness.store.traffic.put_route(route)
+    await harness.gateway.refresh("shop")
+    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
     await first.stop()
     for path, times in (("none", 1), ("few", 4)):
-        before = await world.tries()
-        assert await ask(f"{world.url}/{path}") == "503"
-        assert await world.tries() - before == times
-    waiting = asyncio.create_task(ask(f"{world.url}/all"))
-    await eventually_tried_again(world, await world.tries() + 10)
-    second = await world.replica(1)
+        before = await harness.retry_count()
+        assert await http_get(f"{harness.url}/{path}") == "503"
+        assert await harness.retry_count() - before == times
+    waiting = asyncio.create_task(http_get(f"{harness.url}/all"))
+    await eventually_retried(harness, await harness.retry_count() + 10)
+    second = await harness.replica(1)
     assert await waiting == second.name
 
 
-async def test_what_is_not_served_or_has_no_address_is_not_admitted(world: GatewayWorld) -> None:
-    await world.serve()
-    first = await world.replica(admitted=False)
-    await world.gateway.admit(instance(first, component="web"))
-    await world.gateway.admit(instance(first, address=None))
-    await world.gateway.admit(instance(first, provider_id="elsewhere"))
-    await world.gateway.suspend("iarnet-shop-nothing-r1-0")
-    await world.gateway.drain("iarnet-shop-nothing-r1-0", WITHIN_S)
-    assert await world.store.traffic.endpoints() == []
-    assert await ask(world.url) == "503"
+async def test_ignores_unserved_unaddressed_and_unknown_instances(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first = await harness.replica(admitted=False)
+    await harness.gateway.admit(instance(first, component="web"))
+    await harness.gateway.admit(instance(first, address=None))
+    await harness.gateway.admit(instance(first, provider_id="elsewhere"))
+    await harness.gateway.suspend("iarnet-shop-nothing-r1-0")
+    await harness.gateway.drain("iarnet-shop-nothing-r1-0", WITHIN_S)
+    assert await harness.store.traffic.list_endpoints() == []
+    assert await http_get(harness.url) == "503"
 
 
-async def test_a_route_that_somebody_else_records_counts_after_a_refresh(world: GatewayWorld) -> None:
-    await world.serve()
-    first, second = await world.replica(), await world.replica(1)
-    to = (Backend(component="api", revision=2),)
-    await world.store.traffic.put_route(Route(id="new", app="shop", component="api", path="/new", to=to))
-    await world.gateway.refresh("shop")
-    assert {await ask(f"{world.url}/new") for _ in range(10)} == {second.name}
-    assert {await ask(world.url) for _ in range(20)} == {first.name, second.name}
-    await world.store.traffic.delete_route("new")
-    await world.gateway.refresh("shop")
-    assert {await ask(f"{world.url}/new") for _ in range(20)} == {first.name, second.name}
+async def test_refresh_applies_route_stored_by_another_process(harness: GatewayHarness) -> None:
+    await harness.serve()
+    first, second = await harness.replica(), await harness.replica(1)
+    to = (RouteBackend(component="api", revision=2),)
+    await harness.store.traffic.put_route(Route(id="new", app="shop", component="api", path="/new", to=to))
+    await harness.gateway.refresh("shop")
+    assert {await http_get(f"{harness.url}/new") for _ in range(10)} == {second.name}
+    assert {await http_get(harness.url) for _ in range(20)} == {first.name, second.name}
+    await harness.store.traffic.delete_route("new")
+    await harness.gateway.refresh("shop")
+    assert {await http_get(f"{harness.url}/new") for _ in range(20)} == {first.name, second.name}
 
 
-async def test_routes_that_come_and_go_under_load_lose_nothing(world: GatewayWorld) -> None:
-    await world.serve()
-    await world.replica()
-    to = (Backend(component="api", revision=1),)
-    async with Load(world.url) as load:
+async def test_route_changes_under_load_lose_no_requests(harness: GatewayHarness) -> None:
+    await harness.serve()
+    await harness.replica()
+    to = (RouteBackend(component="api", revision=1),)
+    async with ContinuousLoad(harness.url) as load:
         for _ in range(3):
-            await world.store.traffic.put_route(Route(id="new", app="shop", component="api", path="/new", to=to))
-            await world.gateway.refresh("shop")
-            await load.more(100)
-            await world.store.traffic.delete_route("new")
-            await world.gateway.refresh("shop")
-            await load.more(100)
+            await harness.store.traffic.put_route(Route(id="new", app="shop", component="api", path="/new", to=to))
+            await harness.gateway.refresh("shop")
+            await load.wait_for_more(100)
+            await harness.store.traffic.delete_route("new")
+            await harness.gateway.refresh("shop")
+            await load.wait_for_more(100)
     assert load.failed == []
 
 
-async def test_a_route_to_a_component_that_is_gone_is_left_out(world: GatewayWorld) -> None:
-    web = world.service("web", port=free_port())
-    await world.serve(world.service(), web)
-    first, other = await world.replica(), Replica("iarnet-shop-web-r1-0", "127.0.0.9", web.port)
+async def test_omits_route_to_removed_component(harness: GatewayHarness) -> None:
+    web = harness.service("web", port=free_port())
+    await harness.serve(harness.service(), web)
+    first, other = await harness.replica(), Replica("iarnet-shop-web-r1-0", "127.0.0.9", web.port)
     await other.start()
-    await world.gateway.admit(instance(other, component="web"))
-    route = Route(id="web", app="shop", component="api", path="/web", to=(Backend(component="web"),))
-    await world.store.traffic.put_route(route)
-    await world.gateway.refresh("shop")
-    assert await ask(f"{world.url}/web") == other.name
-    async with Load(f"{world.url}/web") as load:
-        await load.more()
-        await world.gateway.drain(other.name, WITHIN_S)
+    await harness.gateway.admit(instance(other, component="web"))
+    route = Route(id="web", app="shop", component="api", path="/web", to=(RouteBackend(component="web"),))
+    await harness.store.traffic.put_route(route)
+    await harness.gateway.refresh("shop")
+    assert await http_get(f"{harness.url}/web") == other.name
+    async with ContinuousLoad(f"{harness.url}/web") as load:
+        await load.wait_for_more()
+        await harness.gateway.drain(other.name, WITHIN_S)
         await other.stop()
-        await load.more()
-        await world.serve(world.service())
-        await load.more()
-    assert (load.failed, set(load.answers)) == ([], {first.name, other.name})
-    assert await ask(f"{world.url}/web") == await ask(world.url) == first.name
-    await world.node_ends()
-    await world.node_begins()
-    assert await ask(f"{world.url}/web") == first.name
+        await load.wait_for_more()
+        await harness.serve(harness.service())
+        await load.wait_for_more()
+    assert (load.failed, set(load.responses)) == ([], {first.name, other.name})
+    assert await http_get(f"{harness.url}/web") == await http_get(harness.url) == first.name
+    await harness.stop_node()
+    await harness.start_node()
+    assert await http_get(f"{harness.url}/web") == first.name
 
 
 @pytest.mark.parametrize("hold", [False, True])
-async def test_the_share_of_a_revision_that_ends_goes_to_the_others_and_no_request_is_lost(
-    world: GatewayWorld, hold: bool
-) -> None:
-    await world.serve()
-    first, second = await world.replica(), await world.replica(1)
-    to = (Backend(component="api", revision=1, weight=50), Backend(component="api", revision=2, weight=50))
-    await world.store.traffic.put_route(Route(id="canary", app="shop", component="api", to=to))
-    await world.gateway.refresh("shop")
+async def test_draining_weighted_revision_loses_no_requests(harness: GatewayHarness, hold: bool) -> None:
+    await harness.serve()
+    first, second = await harness.replica(), await harness.replica(1)
+    to = (RouteBackend(component="api", revision=1, weight=50), RouteBackend(component="api", revision=2, weight=50))
+    await harness.store.traffic.put_route(Route(id="canary", app="shop", component="api", to=to))
+    await harness.gateway.refresh("shop")
     slow: set[asyncio.Task[str]] = set()
     while not second.busy.is_set():
-        slow.add(asyncio.create_task(ask(f"{world.url}/slow")))
+        slow.add(asyncio.create_task(http_get(f"{harness.url}/slow")))
         await asyncio.wait(slow, timeout=0.02)
-    async with Load(world.url) as load:
-        await load.more()
-        draining = asyncio.create_task(world.gateway.drain(second.name, WITHIN_S, hold=hold))
-        await eventually_draining(world, second.name)
-        await load.more()
-        assert not draining.done(), "it still works on one"
-        second.go.set()
+    async with ContinuousLoad(harness.url) as load:
+        await load.wait_for_more()
+        draining = asyncio.create_task(harness.gateway.drain(second.name, WITHIN_S, hold=hold))
+        await eventually_draining(harness, second.name)
+        await load.wait_for_more()
+        assert not draining.done(), "a request is still in flight"
+        second.release.set()
         await draining
         await second.stop()
-        await load.more()
-        first.go.set()
+        await load.wait_for_more()
+        first.release.set()
     assert load.failed == []
     assert {await task for task in slow} <= {first.name, second.name}
-    assert {await ask(world.url) for _ in range(20)} == {first.name}
+    assert {await http_get(harness.url) for _ in range(20)} == {first.name}
 
 
-async def test_an_app_that_is_served_no_more_closes_its_ports(world: GatewayWorld) -> None:
-    await world.serve()
-    await world.replica()
-    await world.gateway.serve("shop", PROVIDER, [])
-    await eventually_closed(world.port)
+async def test_removing_all_services_closes_ports(harness: GatewayHarness) -> None:
+    await harness.serve()
+    await harness.replica()
+    await harness.gateway.serve("shop", PROVIDER, [])
+    await eventually_closed(harness.port)
 
 
-def connections_of_threads(world: GatewayWorld) -> list[int]:
-    """Each of Envoy's threads waits for its own with an epoll of its own."""
-    envoy = psutil.Process(world.envoy.pid)
-    users = {str(c.fd) for c in envoy.net_connections("tcp") if c.laddr.port == world.port and c.raddr}
+def connections_of_threads(harness: GatewayHarness) -> list[int]:
+    """Count the client connections of each Envoy worker thread, using its epoll instance."""
+    envoy = psutil.Process(harness.envoy.pid)
+    client_fds = {str(c.fd) for c in envoy.net_connections("tcp") if c.laddr.port == harness.port and c.raddr}
     files = Path(f"/proc/{envoy.pid}/fd")
-    polls = [file.name for file in files.iterdir() if target(file).endswith("[eventpoll]")]
+    polls = [file.name for file in files.iterdir() if link_target(file).endswith("[eventpoll]")]
     waited_for = [re.findall(r"tfd:\s+(\d+)", Path(f"/proc/{envoy.pid}/fdinfo/{poll}").read_text()) for poll in polls]
-    return [count for fds in waited_for if (count := len(users.intersection(fds)))]
+    return [count for fds in waited_for if (count := len(client_fds.intersection(fds)))]
 
 
-def target(link: Path) -> str:
-    """Nothing of one that is gone."""
+def link_target(link: Path) -> str:
+    """Return the link's target, or "" if the link is gone."""
     try:
         return os.readlink(link)
     except FileNotFoundError:
         return ""
 
 
-async def eventually_draining(world: GatewayWorld, name: str) -> None:
+async def eventually_draining(harness: GatewayHarness, name: str) -> None:
     async def draining() -> bool:
-        return not (await world.loads())[name].healthy
+        return not (await harness.loads())[name].healthy
 
     await eventually(draining)
 
 
-async def eventually_busy(world: GatewayWorld, name: str) -> None:
+async def eventually_busy(harness: GatewayHarness, name: str) -> None:
     async def busy() -> bool:
-        return (await world.loads())[name].requests > 0
+        return (await harness.loads())[name].requests > 0
 
     await eventually(busy)
 
 
-async def eventually_tried_again(world: GatewayWorld, count: int) -> None:
+async def eventually_retried(harness: GatewayHarness, count: int) -> None:
     async def tried() -> bool:
-        return await world.tries() >= count
+        return await harness.retry_count() >= count
 
     await eventually(tried)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What applications rely on in the official image: the first user, and options that begin with a dash.
+# Reproduces from the official image: the first user, and options that begin with a dash.
 set -e
 case "$1" in -*) set -- mongod "$@" ;; esac
 [ "$1" = mongod ] || exec "$@"
@@ -8,7 +8,7 @@ secured=""
 if [ -n "$MONGO_INITDB_ROOT_USERNAME" ]; then
   secured=--auth
   if [ ! -e /data/db/.ready ]; then
-    # Where nobody looks for it, until it is secured.
+    # Use a private port until authentication is set up.
     mongod --dbpath /data/db --bind_ip 127.0.0.1 --port 27018 &
     mongosh --port 27018 --first-user
     kill $! && wait || true

@@ -1,7 +1,7 @@
 FROM debian:bookworm-slim
 COPY micromamba /usr/local/bin/
 ENV PATH=/opt/conda/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8
-# What stands on this one has a list of packages, and is made of them.
+# Derived images provide a package list, which is installed here.
 ONBUILD COPY packages.txt /tmp/
 ONBUILD RUN micromamba create --quiet --yes --prefix /opt/conda --channel conda-forge --file /tmp/packages.txt \
  && rm -rf /tmp/packages.txt /root/.local /root/micromamba /opt/conda/pkgs

@@ -1,5 +1,5 @@
 FROM debian:bookworm-slim
-# The official image's numbers, so that volumes can move between the two, and no database made at installation.
+# The official image's UID and GID, so that volumes can move between the two, and no database made at installation.
 RUN groupadd --system --gid 999 mysql && useradd --system --uid 999 --gid mysql --home-dir /var/lib/mysql mysql \
  && apt-get update && apt-get install -y mariadb-server && rm -rf /var/lib/apt/lists/* /var/lib/mysql \
  && install -d -o mysql -g mysql /var/lib/mysql && install -d -o mysql -g mysql -m 1777 /run/mysqld \

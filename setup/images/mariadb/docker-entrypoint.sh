@@ -1,5 +1,5 @@
 #!/bin/bash
-# What applications rely on in the official images of MariaDB and MySQL: their variables and their initdb.d folder.
+# Reproduces from the official images of MariaDB and MySQL: their variables and their initdb.d folder.
 set -eo pipefail
 
 [ "${1:0:1}" != - ] || set -- mariadbd "$@"
@@ -11,7 +11,7 @@ if [ "$(id -u)" = 0 ]; then
   exec setpriv --reuid mysql --regid mysql --clear-groups -- "$0" "$@"
 fi
 
-# MARIADB_X or MYSQL_X, or either as a file, as secrets come.
+# MARIADB_X or MYSQL_X, or their _FILE variants.
 setting() {
   local name
   for name in "MARIADB_$1" "MYSQL_$1"; do
@@ -21,7 +21,7 @@ setting() {
   done
 }
 
-# An SQL text in quotes.
+# Quote an SQL string.
 quoted() { printf "'%s'" "$(sed "s/\\\\/\\\\\\\\/g; s/'/''/g" <<< "$1")"; }
 
 initialise() {
@@ -32,7 +32,7 @@ initialise() {
     exit 1
   fi
   mariadb-install-db --datadir=/var/lib/mysql --auth-root-authentication-method=normal --skip-test-db > /dev/null
-  # No port until everything is in place: who can connect finds a complete database.
+  # Open no port until initialization is complete.
   mariadbd --skip-networking --socket=/tmp/initialise.sock &
   local server=$! sql=(mariadb --socket=/tmp/initialise.sock --user=root)
   for _ in {1..60}; do

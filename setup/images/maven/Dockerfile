@@ -1,5 +1,5 @@
 FROM eclipse-temurin:17-jdk AS fetched
-# Debian's Maven, which is years older, brings the present one.
+# Debian's old Maven downloads the current one.
 RUN apt-get update && apt-get install -y maven \
  && mvn --batch-mode --no-transfer-progress org.apache.maven.plugins:maven-dependency-plugin:3.6.1:get \
       -Dartifact=org.apache.maven:apache-maven:3.9.11:zip:bin -Dtransitive=false \

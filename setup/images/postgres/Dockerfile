@@ -1,5 +1,5 @@
 FROM debian:bookworm-slim
-# The official image's numbers, so that volumes can move between the two, and no cluster made at installation.
+# The official image's UID and GID, so that volumes can move between the two, and no cluster made at installation.
 RUN groupadd --system --gid 999 postgres \
  && useradd --system --gid postgres --uid 999 --home-dir /var/lib/postgresql --shell /bin/bash postgres \
  && apt-get update && apt-get install -y postgresql-common \

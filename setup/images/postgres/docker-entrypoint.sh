@@ -1,5 +1,5 @@
 #!/bin/bash
-# What applications rely on in the official image: its variables, its initdb.d folder, its user and its data directory.
+# Reproduces from the official image: its variables, its initdb.d folder, its user and its data directory.
 set -eo pipefail
 
 [ "${1:0:1}" != - ] || set -- postgres "$@"
@@ -10,7 +10,7 @@ if [ "$(id -u)" = 0 ]; then
   exec setpriv --reuid postgres --regid postgres --clear-groups -- "$0" "$@"
 fi
 
-# Each variable may come as a file, as secrets do.
+# Each variable has a _FILE variant.
 for name in POSTGRES_PASSWORD POSTGRES_USER POSTGRES_DB POSTGRES_INITDB_ARGS; do
   file="${name}_FILE"
   [ -z "${!file}" ] || export "$name=$(< "${!file}")"
@@ -25,7 +25,7 @@ initialise() {
   # shellcheck disable=SC2086  # the variable holds several arguments by definition
   initdb --username="$user" --auth-local=trust --pwfile=<(printf '%s\n' "$POSTGRES_PASSWORD") $POSTGRES_INITDB_ARGS
   printf 'host all all all %s\n' "${POSTGRES_HOST_AUTH_METHOD:-scram-sha-256}" >> "$PGDATA/pg_hba.conf"
-  # No port until everything is in place: who can connect finds a complete database.
+  # Open no port until initialization is complete.
   pg_ctl --wait start --options="-c listen_addresses=''"
   local sql=(psql -v ON_ERROR_STOP=1 --no-password --no-psqlrc --username "$user")
   [ "$database" = postgres ] || "${sql[@]}" --dbname postgres -v name="$database" <<< 'CREATE DATABASE :"name";'

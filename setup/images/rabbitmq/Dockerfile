@@ -1,5 +1,5 @@
 FROM debian:bookworm-slim
-# The official image's numbers, so that volumes can move between the two.
+# The official image's UID and GID, so that volumes can move between the two.
 RUN groupadd --system --gid 999 rabbitmq \
  && useradd --system --uid 999 --gid rabbitmq --home-dir /var/lib/rabbitmq --shell /bin/bash rabbitmq \
  && apt-get update && apt-get install -y rabbitmq-server && rm -rf /var/lib/apt/lists/* /var/lib/rabbitmq/mnesia \

@@ -6,7 +6,7 @@ case "$1" in
       find /var/lib/rabbitmq \! -user rabbitmq -exec chown rabbitmq '{}' +
       exec setpriv --reuid rabbitmq --regid rabbitmq --clear-groups -- "$0" "$@"
     fi
-    # Guest may log in over the network, as in the official image: in a container nothing else could.
+    # Guest may log in over the network, as in the official image: otherwise no client could connect.
     {
       echo 'loopback_users.guest = false'
       for name in USER PASS VHOST; do

@@ -1,5 +1,5 @@
 FROM debian:bookworm-slim
-# The official image's numbers, so that volumes can move between the two.
+# The official image's UID and GID, so that volumes can move between the two.
 RUN groupadd --system --gid 999 redis && useradd --system --gid redis --uid 999 redis \
  && apt-get update && apt-get install -y redis-server && rm -rf /var/lib/apt/lists/* \
  && install -d -o redis -g redis /data

@@ -1,7 +1,7 @@
-"""Asks without end, in every protocol, and prints what comes of it: `client.py web=HOST:PORT calls=HOST:PORT …`.
+"""Call servers in every protocol forever and print the results: `client.py web=HOST:PORT calls=HOST:PORT …`.
 
-A line is a protocol, `once` or `stream` or `long`, and the word that came, as often as it was wanted; or, for `long`,
-each time that it came. A failure is `FAILED`, the end of a long stream `ENDED`, and more behind that.
+A line has the protocol, the kind of call (`once`, `stream` or `long`) and the word received. A failure prints
+`FAILED`, and the end of a long stream `ENDED`.
 """
 
 import logging
@@ -18,18 +18,18 @@ from wsproto.events import AcceptConnection, CloseConnection, Request, TextMessa
 
 WANTED = {"once": 1, "stream": 10, "long": 1_000_000}
 _PAUSE_S = 0.1
-_PATIENCE_S = 30.0
+_TIMEOUT_S = 30.0
 
 Address = tuple[str, int]
-Ask = Callable[[Address, int], Iterator[str]]
+Call = Callable[[Address, int], Iterator[str]]
 
 
 def http1(at: Address, times: int) -> Iterator[str]:
-    return _http(at, times, httpx.Client(verify=False, timeout=_PATIENCE_S))
+    return _http(at, times, httpx.Client(verify=False, timeout=_TIMEOUT_S))
 
 
 def http2(at: Address, times: int) -> Iterator[str]:
-    return _http(at, times, httpx.Client(verify=False, timeout=_PATIENCE_S, http1=False, http2=True))
+    return _http(at, times, httpx.Client(verify=False, timeout=_TIMEOUT_S, http1=False, http2=True))
 
 
 def _http(at: Address, times: int, client: httpx.Client) -> Iterator[str]:
@@ -39,7 +39,7 @@ def _http(at: Address, times: int, client: httpx.Client) -> Iterator[str]:
 
 
 def websocket(at: Address, times: int) -> Iterator[str]:
-    with socket.create_connection(at, _PATIENCE_S) as wire:
+    with socket.create_connection(at, _TIMEOUT_S) as wire:
         connection = WSConnection(ConnectionType.CLIENT)
         wire.sendall(connection.send(Request(host=at[0], target="/")))
         connection.receive_data(wire.recv(65536))
@@ -63,7 +63,7 @@ def calls(at: Address, times: int) -> Iterator[str]:
 
 
 def lines(at: Address, times: int) -> Iterator[str]:
-    with socket.create_connection(at, _PATIENCE_S) as wire, wire.makefile("rw") as file:
+    with socket.create_connection(at, _TIMEOUT_S) as wire, wire.makefile("rw") as file:
         file.write(f"{times}\n")
         file.flush()
         for line in file:
@@ -72,7 +72,7 @@ def lines(at: Address, times: int) -> Iterator[str]:
 
 def packets(at: Address, times: int) -> Iterator[str]:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as wire:
-        wire.settimeout(_PATIENCE_S)
+        wire.settimeout(_TIMEOUT_S)
         wire.connect(at)
         for _ in range(times):
             wire.send(b"?")
@@ -80,7 +80,7 @@ def packets(at: Address, times: int) -> Iterator[str]:
             time.sleep(_PAUSE_S)
 
 
-ASKS: dict[str, tuple[Ask, ...]] = {
+CLIENTS: dict[str, tuple[Call, ...]] = {
     "web": (http1, http2, websocket),
     "sockets": (websocket,),
     "calls": (calls,),
@@ -89,30 +89,30 @@ ASKS: dict[str, tuple[Ask, ...]] = {
 }
 
 
-def repeat(name: str, length: str, ask: Ask, at: Address) -> None:
-    told = logging.getLogger()
+def repeat(name: str, length: str, call: Call, at: Address) -> None:
+    logger = logging.getLogger()
     while True:
         try:
-            words = list(ask(at, WANTED[length]))
+            words = list(call(at, WANTED[length]))
         except Exception as error:
-            told.info("%s %s FAILED %s", name, length, _line(error))
+            logger.info("%s %s FAILED %s", name, length, _line(error))
         else:
             whole = len(words) == WANTED[length] and len(set(words)) == 1
-            told.info("%s %s %s", name, length, words[0] if whole else f"FAILED {len(words)} of {set(words)}")
+            logger.info("%s %s %s", name, length, words[0] if whole else f"FAILED {len(words)} of {set(words)}")
         time.sleep(_PAUSE_S)
 
 
-def follow(name: str, ask: Ask, at: Address) -> None:
-    """As long as it lasts, and then anew."""
-    told = logging.getLogger()
+def follow(name: str, call: Call, at: Address) -> None:
+    """Follow a long stream, and reconnect when it ends."""
+    logger = logging.getLogger()
     while True:
         why = "whole"
         try:
-            for word in ask(at, WANTED["long"]):
-                told.info("%s long %s", name, word)
+            for word in call(at, WANTED["long"]):
+                logger.info("%s long %s", name, word)
         except Exception as error:
             why = _line(error)
-        told.info("%s long ENDED %s", name, why)
+        logger.info("%s long ENDED %s", name, why)
         time.sleep(_PAUSE_S)
 
 
@@ -120,17 +120,17 @@ def _line(error: Exception) -> str:
     return " ".join(repr(error).split())
 
 
-def main(places: list[str]) -> None:
+def main(targets: list[str]) -> None:
     logging.basicConfig(stream=sys.stdout, format="%(message)s", level=logging.INFO)
     logging.getLogger("httpx").setLevel(logging.WARNING)
-    for component, _, place in (each.partition("=") for each in places):
+    for component, _, place in (each.partition("=") for each in targets):
         host, _, port = place.rpartition(":")
-        for ask in ASKS[component]:
-            name, at = f"{component}/{ask.__name__}", (host, int(port))
-            # Datagrams of one client may be answered by several.
-            for length in ("once",) if ask is packets else ("once", "stream"):
-                threading.Thread(target=repeat, args=(name, length, ask, at)).start()
-            threading.Thread(target=follow, args=(name, ask, at)).start()
+        for call in CLIENTS[component]:
+            name, at = f"{component}/{call.__name__}", (host, int(port))
+            # Different instances may answer the datagrams of one client.
+            for length in ("once",) if call is packets else ("once", "stream"):
+                threading.Thread(target=repeat, args=(name, length, call, at)).start()
+            threading.Thread(target=follow, args=(name, call, at)).start()
 
 
 if __name__ == "__main__":

@@ -16,12 +16,12 @@ _NEEDED = ("grpcio", "h2", "httpx", "hypercorn")
 
 
 @contextmanager
-def image(client: docker.APIClient, tag: str) -> Iterator[str]:
-    """In the engine, under this tag, for as long as the block lasts."""
+def build_image(client: docker.APIClient, tag: str) -> Iterator[str]:
+    """Build the image under `tag`, and remove it when the block ends."""
     version = f"{sys.version_info.major}.{sys.version_info.minor}"
     options = {"tag": tag, "buildargs": {"PYTHON": version}, "rm": True, "decode": True}
-    said = list(client.build(fileobj=_context(), custom_context=True, **options))
-    assert any("Successfully built" in step.get("stream", "") for step in said), said[-3:]
+    output = list(client.build(fileobj=_context(), custom_context=True, **options))
+    assert any("Successfully built" in step.get("stream", "") for step in output), output[-3:]
     try:
         yield tag
     finally:
@@ -42,7 +42,7 @@ def _context() -> io.BytesIO:
 
 
 def _packages(names: tuple[str, ...]) -> set[str]:
-    """These and all that they need."""
+    """Return these packages and their transitive dependencies."""
     found: set[str] = set()
     waiting = list(names)
     while waiting:

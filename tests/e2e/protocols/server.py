@@ -1,6 +1,6 @@
-"""In a container: answers with one word, in one protocol. `server.py PROTOCOL PORT WORD`.
+"""A server that responds with one word in one protocol: `server.py PROTOCOL PORT WORD`.
 
-A client says how often it wants to hear the word, and hears it that often, every `TICK_S`. By UDP it asks each time.
+The client chooses how often the word is repeated, one every `TICK_S`. Over UDP each datagram gets one reply.
 """
 
 import asyncio
@@ -17,32 +17,32 @@ import hypercorn.config
 
 TICK_S = 0.1
 READY = Path("/tmp/ready")
-"""Where nobody can see by a connection that it listens."""
+"""Readiness marker for UDP, which has no connection to probe."""
 
 SERVING = b"\x08\x01"
 """A `HealthCheckResponse` of grpc.health.v1."""
 
 
-async def said(word: str, times: bytes | str) -> AsyncIterator[str]:
+async def repeat_word(word: str, times: bytes | str) -> AsyncIterator[str]:
     for _ in range(int(times)):
         yield word
         await asyncio.sleep(TICK_S)
 
 
 async def web(port: int, word: str) -> None:
-    """HTTP/1.1, HTTP/2 and WebSocket. Says over which version it was asked, too."""
+    """Serve HTTP/1.1, HTTP/2 and WebSocket, and include the HTTP version in the response."""
 
     async def application(scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] == "http":
             spoken = f"{word} over {scope['http_version']}\n"
             await send({"type": "http.response.start", "status": 200})
-            async for each in said(spoken, scope["path"].strip("/")):
+            async for each in repeat_word(spoken, scope["path"].strip("/")):
                 await send({"type": "http.response.body", "body": each.encode(), "more_body": True})
             await send({"type": "http.response.body"})
         elif scope["type"] == "websocket":
             await receive()
             await send({"type": "websocket.accept"})
-            async for each in said(word, (await receive())["text"]):
+            async for each in repeat_word(word, (await receive())["text"]):
                 await send({"type": "websocket.send", "text": each})
             await send({"type": "websocket.close"})
 
@@ -53,7 +53,7 @@ async def web(port: int, word: str) -> None:
 
 async def calls(port: int, word: str) -> None:
     async def say(times: bytes, _: Any) -> AsyncIterator[bytes]:
-        async for each in said(word, times):
+        async for each in repeat_word(word, times):
             yield each.encode()
 
     async def check(_: bytes, __: Any) -> bytes:
@@ -74,11 +74,11 @@ async def calls(port: int, word: str) -> None:
 async def lines(port: int, word: str) -> None:
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            async for each in said(word, await reader.readline() or "0"):
+            async for each in repeat_word(word, await reader.readline() or "0"):
                 writer.write(f"{each}\n".encode())
                 await writer.drain()
         except OSError:
-            pass  # who asked has gone
+            pass  # the client disconnected
         finally:
             writer.close()
 
@@ -105,6 +105,6 @@ async def packets(port: int, word: str) -> None:
 
 
 if __name__ == "__main__":
-    # The first process of a container ends by no signal that it does not handle.
+    # PID 1 ignores signals for which it has no handler.
     signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     asyncio.run(globals()[sys.argv[1]](int(sys.argv[2]), sys.argv[3]))

@@ -1,4 +1,4 @@
-"""`docker-compose.temporal.yml` and `deploy/`: valid, and the same versions and settings as everything else has."""
+"""`docker-compose.temporal.yml` and `deploy/` are valid and match the project's versions and settings."""
 
 import json
 import re
@@ -13,11 +13,11 @@ from compose_spec import PyCompose
 
 from iarnet.config.settings import Settings, load_settings
 from tests.contract import postgres
-from tests.e2e.topology import FILE, ROOT, composed
+from tests.e2e.topology import FILE, ROOT, load_compose_file
 from workers.process import mode, roles
 from workers.temporal import embedded_server
 
-SERVICES = composed()["services"]
+SERVICES = load_compose_file()["services"]
 
 
 def tag(service: str) -> str:
@@ -25,13 +25,13 @@ def tag(service: str) -> str:
 
 
 def test_it_is_a_compose_file() -> None:
-    parsed = PyCompose.from_json(json.dumps(composed()))
+    parsed = PyCompose.from_json(json.dumps(load_compose_file()))
     assert set(SERVICES) == {"postgresql", "temporal-schema", "temporal", "temporal-ui", "api", "worker", "runner"}
     assert len(parsed) == len(SERVICES)
 
 
-def test_what_is_none_is_told() -> None:
-    wrong = composed()
+def test_validator_rejects_invalid_file() -> None:
+    wrong = load_compose_file()
     wrong["services"]["api"]["ports"] = {"8083": 8083}
     with pytest.raises(ValueError, match="expected a set"):
         PyCompose.from_json(json.dumps(wrong))
@@ -49,48 +49,51 @@ def test_temporal_is_the_version_that_is_built_for_the_tests() -> None:
 
 
 def test_temporal_and_its_ui_are_those_that_a_node_starts_itself() -> None:
-    command = [embedded_server.find(""), "--version"]
-    said = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout
-    found = re.search(r"Server ([\d.]+), UI ([\d.]+)", said)
+    command = [embedded_server.find_temporal_binary(""), "--version"]
+    output = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True).stdout
+    found = re.search(r"Server ([\d.]+), UI ([\d.]+)", output)
     assert found
     assert (tag("temporal"), tag("temporal-ui")) == found.groups()
 
 
 def test_temporal_is_tuned_as_the_one_that_a_node_starts_itself() -> None:
-    given = yaml.safe_load((ROOT / "deploy" / "temporal" / "dynamicconfig.yaml").read_text())
-    tuned = {f"{key}={json.dumps(value)}" for key, [each] in given.items() for value in each.values()}
-    assert tuned == set(embedded_server.TUNED)
+    config = yaml.safe_load((ROOT / "deploy" / "temporal" / "dynamicconfig.yaml").read_text())
+    tuned = {f"{key}={json.dumps(value)}" for key, [each] in config.items() for value in each.values()}
+    assert tuned == set(embedded_server.DYNAMIC_CONFIG)
 
 
 def test_postgresql_is_the_version_of_the_tests() -> None:
     assert postgres.BIN.parent.name == tag("postgresql")
 
 
-def test_ours_is_this_version() -> None:
+def test_image_tags_match_project_version() -> None:
     assert tag("api") == tag("worker") == tag("runner") == version("iarnet")
 
 
 def settings_of(service: str, home: Path) -> Settings:
-    """As in its container. Raises `InvalidConfig` for an unknown key, and for a side that would be alone."""
+    """Load a service's settings as its container would. Raises `InvalidConfig` for invalid ones."""
     environ = {key: str(value) for key, value in SERVICES[service]["environment"].items()}
     [role] = SERVICES[service]["command"]
-    return roles.settled(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
+    return roles.apply_role(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
 
 
 @pytest.mark.parametrize("service", ["api", "worker", "runner"])
-def test_its_settings_are_ours(service: str, tmp_path: Path) -> None:
+def test_service_settings_are_valid(service: str, tmp_path: Path) -> None:
     settings = settings_of(service, tmp_path)
     assert settings.shares_store
     assert str(settings.secrets.key_file).startswith("/keys/")
 
 
-def test_a_registered_engine_is_at_home_where_a_new_container_has_the_old_name(tmp_path: Path) -> None:
+def test_only_the_named_worker_claims_providers(tmp_path: Path) -> None:
     assert "IARNET_NODE_NAME" in SERVICES["worker"]["environment"]
     assert "IARNET_NODE_NAME" not in SERVICES["runner"]["environment"], "all of them would have the same"
-    assert [mode.is_home(settings_of(service, tmp_path)) for service in ("worker", "runner")] == [True, False]
+    assert [mode.can_own_providers(settings_of(service, tmp_path)) for service in ("worker", "runner")] == [
+        True,
+        False,
+    ]
 
 
-def test_what_is_mounted_and_built_from_is_here() -> None:
+def test_mounted_and_built_paths_exist() -> None:
     for service in SERVICES.values():
         sources = [volume.split(":")[0] for volume in service.get("volumes", ()) if volume.startswith(".")]
         build: dict[str, Any] = service.get("build", {"context": ".", "dockerfile": "deploy/Dockerfile"})
@@ -104,7 +107,7 @@ def test_only_the_loopback_is_published() -> None:
     assert set(hosts) == {"127.0.0.1"}
 
 
-def test_the_image_gets_all_that_the_package_is_made_of() -> None:
+def test_image_copies_every_package() -> None:
     copied = re.findall(r"^COPY (\w+) \1$", (ROOT / "deploy" / "Dockerfile").read_text(), re.MULTILINE)
     packages = re.search(r"^packages = \[(.*)\]$", (ROOT / "pyproject.toml").read_text(), re.MULTILINE)
     assert packages
@@ -112,7 +115,7 @@ def test_the_image_gets_all_that_the_package_is_made_of() -> None:
     assert {f"!{name}" for name in copied} <= set((ROOT / ".dockerignore").read_text().split())
 
 
-def test_all_of_ours_share_what_they_share_in_the_tests() -> None:
+def test_services_share_the_settings_used_in_tests() -> None:
     keys = {"IARNET_TEMPORAL__ADDRESS", "IARNET_DATABASE_URL", "IARNET_SECRETS__KEY_FILE", "IARNET_TOKEN_FILE"}
     assert all(keys <= set(SERVICES[service]["environment"]) for service in ("api", "worker", "runner"))
     token, key = "IARNET_TOKEN_FILE", "IARNET_SECRETS__KEY_FILE"

@@ -1,4 +1,4 @@
-"""Tests of several files share an engine at the same time, and an app's name is taken there once."""
+"""End-to-end files share an engine concurrently, so each needs its own application names."""
 
 import re
 from pathlib import Path
@@ -12,5 +12,5 @@ def test_no_two_files_deploy_an_app_of_the_same_name() -> None:
     for file in END_TO_END.glob("test_*.py"):
         for found in NAMED.finditer(file.read_text()):
             users.setdefault(next(filter(None, found.groups())), set()).add(file.name)
-    assert len(users) > 50, "the names are still written in this way"
+    assert len(users) > 50, "the pattern no longer finds the names"
     assert {name: files for name, files in users.items() if len(files) > 1} == {}

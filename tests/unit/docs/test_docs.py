@@ -1,4 +1,7 @@
-"""What the documents say is so: links, paths, commands, names. Every option and setting: tests/unit/cli, config."""
+"""Links, paths, commands and names in the documentation are valid.
+
+Options and settings are tested with the CLI and config.
+"""
 
 import re
 import shlex
@@ -10,13 +13,13 @@ import pytest
 from typer.testing import CliRunner
 
 from iarnet import errors
-from iarnet.analysis.corrections import apply_corrections
+from iarnet.analysis.overrides import apply_overrides
 from iarnet.cli.main import app
 from iarnet.errors import InvalidInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import Component
-from workers.registry import WORKFLOWS
+from workflows.registry import WORKFLOWS
 
 ROOT = Path(__file__).parents[3]
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/README.md")])
@@ -31,13 +34,13 @@ each = pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.
 
 
 def fences(document: Path) -> list[tuple[bool, str]]:
-    """Whether it is marked as runnable, and its lines; only what a person would type."""
+    """Return the shell blocks of a document, each with a flag for the `runnable` marker."""
     found = FENCE.findall(document.read_text())
     return [(bool(mark), body.replace("\\\n", " ")) for mark, kind, body in found if kind in ("sh", "console")]
 
 
 def commands(document: Path) -> list[str]:
-    """Every `iarnet …` that is shown, without comments, prompts and redirections."""
+    """Return every `iarnet` command in a document."""
     lines = [line.removeprefix("$ ") for _, body in fences(document) for line in body.splitlines()]
     shown = [line for line in lines if line.startswith("iarnet ")]
     return [*shown, *INLINE.findall(FENCE.sub("", document.read_text()))]
@@ -48,21 +51,24 @@ def words(command: str) -> list[str]:
     return split[1 : split.index("|")] if "|" in split else split[1:]
 
 
-def complaint(arguments: list[str]) -> str:
-    """What the program has against them. With `--help` at the end it reads everything and does nothing; at the end of
-    `exec` is another program's command."""
+def usage_error(arguments: list[str]) -> str:
+    """Return the CLI's usage error for these arguments, or "".
+
+    `--help` makes it parse everything and do nothing. The arguments of `exec` belong to another program and are
+    dropped.
+    """
     end = arguments.index("exec") + 1 if "exec" in arguments else len(arguments)
     done = CliRunner().invoke(app, [*arguments[:end], "--help"])
     return "" if done.exit_code == 0 else done.stderr or str(done.exception)
 
 
-def test_there_is_something_to_look_at() -> None:
+def test_finds_documents_and_commands() -> None:
     assert len(DOCUMENTS) > 20
     assert sum(len(commands(document)) for document in DOCUMENTS) > 100
 
 
 @each
-def test_links_lead_somewhere(document: Path) -> None:
+def test_links_resolve(document: Path) -> None:
     targets = [t.partition("#")[0] for t in LINK.findall(FENCE.sub("", document.read_text())) if "://" not in t]
     assert [target for target in targets if target and not (document.parent / target).exists()] == []
 
@@ -75,13 +81,13 @@ def test_paths_exist(document: Path) -> None:
 
 @each
 def test_commands_and_their_options_exist(document: Path) -> None:
-    said = {command: complaint(words(command)) for command in commands(document)}
-    assert {command: why for command, why in said.items() if why} == {}
+    problems = {command: usage_error(words(command)) for command in commands(document)}
+    assert {command: why for command, why in problems.items() if why} == {}
 
 
-def test_a_command_that_there_is_not_is_noticed() -> None:
-    assert "--colour" in complaint(["deploy", "shop", "--colour", "red"])
-    assert "paint" in complaint(["providers", "paint"])
+def test_unknown_command_is_detected() -> None:
+    assert "--colour" in usage_error(["deploy", "shop", "--colour", "red"])
+    assert "paint" in usage_error(["providers", "paint"])
 
 
 @each
@@ -100,7 +106,7 @@ RUNNABLE = [
 
 
 @pytest.mark.parametrize("line", RUNNABLE)
-def test_what_is_marked_as_runnable_runs(line: str) -> None:
+def test_runnable_example_succeeds(line: str) -> None:
     program, *arguments = shlex.split(line, comments=True)
     assert program == "iarnet"
     done = subprocess.run(
@@ -120,23 +126,29 @@ def test_the_test_command_of_the_readme_is_what_ci_runs() -> None:
     assert last.split() == ["make", "--no-print-directory", "test"]
 
 
-def test_decisions_are_numbered_without_a_gap() -> None:
-    files = sorted((ROOT / "docs" / "decisions").glob("*.md"))
-    assert [file.name[:4] for file in files] == [f"{n:04}" for n in range(1, len(files) + 1)]
+def test_readme_is_short() -> None:
+    assert len((ROOT / "README.md").read_text().splitlines()) <= 120
+
+
+def test_decisions_are_complete_and_indexed() -> None:
+    files = sorted((ROOT / "docs" / "decisions").glob("[0-9]*.md"))
+    index = (ROOT / "docs" / "decisions" / "README.md").read_text()
+    assert LINK.findall(index) == [file.name for file in files]
+    assert len({file.name[:4] for file in files}) == len(files)
     for file in files:
         text = file.read_text()
         assert text.startswith(f"# {file.name[:4]}: ")
-        assert all(part in text for part in ("**Context.**", "**Choice.**", "**What it costs.**")), file.name
+        assert all(part in text for part in ("Status: ", "## Context", "## Decision", "## Consequences")), file.name
 
 
-def test_every_workflow_can_be_started_by_what_is_written() -> None:
+def test_every_workflow_is_documented() -> None:
     text = (ROOT / "docs" / "how-to" / "start-from-temporal.md").read_text()
     named = re.findall(r"^\| `(\w+)` \|", text, re.MULTILINE)
     assert sorted(named) == sorted(workflow.__name__ for workflow in WORKFLOWS)
 
 
 def test_codes_in_the_table_of_failures_exist() -> None:
-    text = (ROOT / "docs" / "how-to" / "when-something-fails.md").read_text()
+    text = (ROOT / "docs" / "how-to" / "troubleshooting.md").read_text()
     codes = set(re.findall(r"`([A-Z][a-z]+[A-Z]?\w*)`", text)) - {"X"}
     assert codes
     assert [code for code in codes if not hasattr(errors, code)] == []
@@ -145,29 +157,29 @@ def test_codes_in_the_table_of_failures_exist() -> None:
 CODE = [file for folder in ("iarnet", "activities", "workers", "api") for file in (ROOT / folder).rglob("*.py")]
 
 
-def test_hints_are_commands_that_there_are() -> None:
-    """What the API says is read in a terminal, too."""
+def test_hints_name_existing_commands() -> None:
+    """Hints from the API are read in a terminal too, so they name CLI commands."""
     hints = [line for file in CODE for line in file.read_text().splitlines() if re.search(r"\bhint\b.*\"", line)]
     named = {name for hint in hints for name in re.findall(r"\biarnet ([a-z]+)", hint)}
     assert len(named) > 15
-    assert [name for name in named if complaint([name])] == []
+    assert [name for name in named if usage_error([name])] == []
     shown = [hint for hint in hints if re.search(r"(GET|PUT|POST|DELETE) /", hint)]
     assert [hint for hint in shown if "/endpoints/" not in hint] == [], "there is no command for those"
 
 
-def test_what_hints_and_documents_set_can_be_set() -> None:
-    # What stands for a name may have dots of its own: `{spec.component}.memory=`.
+def test_overrides_in_hints_and_documents_are_valid() -> None:
+    # Placeholders may contain dots: `{spec.component}.memory=`.
     texts = [re.sub(r"\{[^{}]*\}", "NAME", file.read_text()) for file in [*CODE, *DOCUMENTS]]
     fields = {field for text in texts for field in re.findall(r"--set [\w-]+\.([a-z_.]+)=", text)}
     assert len(fields) > 10
-    unknown = [field for field in fields if _refusal(field).startswith("a component has no")]
+    unknown = [field for field in fields if _override_error(field).startswith("Unknown component field")]
     assert unknown == []
 
 
-def _refusal(field: str) -> str:
+def _override_error(field: str) -> str:
     analysis = Analysis(tree="", components=(Component(name="web", kind="web", image="a"),))
     try:
-        apply_corrections(analysis, AppOverrides(values={f"web.{field}": "1"}))
+        apply_overrides(analysis, AppOverrides(values={f"web.{field}": "1"}))
     except InvalidInput as error:
         return error.message
     return ""

@@ -1,0 +1,66 @@
+"""Naming and import conventions of the product packages that linters don't check."""
+
+import ast
+import re
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+PACKAGES = ("iarnet", "workflows", "activities", "workers", "api")
+STANDARD_PARTICIPLES = {"planning", "logging", "tracing", "versioning", "fencing", "hashing", "monitoring"}
+VAGUE_MODULES = {"utils", "helpers", "common", "manager", "misc"}
+VAGUE_SUMMARY = re.compile(r"(Return )?([Ww]hat|[Ww]ho|[Ww]hoever|[Ww]hatever|[Tt]hose)\b|(Of|None|Raises) ")
+
+
+@cache
+def parse_product() -> dict[str, ast.Module]:
+    paths = (path for package in PACKAGES for path in (ROOT / package).rglob("*.py") if "_pb2" not in path.name)
+    return {str(path.relative_to(ROOT)): ast.parse(path.read_text()) for path in paths}
+
+
+def find_private_imports(tree: ast.Module) -> Iterator[str]:
+    """Yield imports of private names from other projects, and imports by string."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+            for name in (prefix + alias.name for alias in node.names):
+                if name.split(".")[0] not in PACKAGES and re.search(r"(^|\.)_(?!_)", name):
+                    yield name
+        elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith("__import__"):
+            yield "__import__"
+        elif getattr(node, "id", None) == "import_module" or getattr(node, "attr", None) == "import_module":
+            yield "import_module"
+
+
+def test_product_uses_only_public_imports() -> None:
+    assert len(parse_product()) > 300
+    assert {path: found for path, tree in parse_product().items() if (found := [*find_private_imports(tree)])} == {}
+
+
+@pytest.mark.parametrize(
+    "source",
+    ["import re._parser", "from temporalio.workflow import _Definition", "to_thread(import_module, 'api.app')"],
+)
+def test_private_import_is_detected(source: str) -> None:
+    assert [*find_private_imports(ast.parse(source))]
+
+
+def test_module_names_are_specific_nouns() -> None:
+    names = {Path(path).stem for path in parse_product()}
+    participles = {name for name in names if "_" not in name and name.endswith(("ing", "ed"))}
+    assert participles - STANDARD_PARTICIPLES == set()
+    assert names & VAGUE_MODULES == set()
+
+
+def test_docstring_summaries_name_their_subject() -> None:
+    vague = [
+        f"{path}: {docstring.splitlines()[0]}"
+        for path, tree in parse_product().items()
+        for node in ast.walk(tree)
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef)
+        and VAGUE_SUMMARY.match(docstring := ast.get_docstring(node) or "")
+    ]
+    assert vague == []

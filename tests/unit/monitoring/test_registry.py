@@ -1,0 +1,90 @@
+"""Following a provider's events works across detaching and reattaching the provider."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from typing import Any, cast
+
+import pytest
+from temporalio.client import Client
+from temporalio.testing import ActivityEnvironment
+
+from activities.watches import WatchActivities
+from iarnet.errors import NotFound
+from iarnet.gateway.noop import NoopGateway
+from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
+from iarnet.monitoring.provider_monitor import ProviderMonitor
+from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from iarnet.store.sql import SqlStore
+from tests.unit.monitoring.conftest import clock
+from workers.wiring.gateways import NodeGateways
+
+
+class SignalRecorder:
+    """Stub of both the Temporal client and the workflow handle, which records the signals."""
+
+    def __init__(self) -> None:
+        self.batches: asyncio.Queue[ProviderEventBatch] = asyncio.Queue()
+
+    def get_workflow_handle(self, id: str) -> "SignalRecorder":
+        return self
+
+    async def signal(self, name: str, batch: ProviderEventBatch) -> None:
+        await self.batches.put(batch)
+
+    async def start_workflow(self, *args: Any, **values: Any) -> None: ...
+
+
+@pytest.fixture
+async def monitors(store: SqlStore) -> AsyncIterator[ProviderMonitorRegistry]:
+    registry = ProviderMonitorRegistry(
+        lambda p: ProviderMonitor(p, store, "here", clock, lambda total: total, NoopGateway())
+    )
+    yield registry
+    await registry.aclose()
+
+
+@pytest.fixture
+def signals() -> SignalRecorder:
+    return SignalRecorder()
+
+
+@pytest.fixture
+def follow(
+    store: SqlStore, monitors: ProviderMonitorRegistry, signals: SignalRecorder
+) -> Callable[[str], asyncio.Task[None]]:
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
+    providers = ProviderRegistry(node="here", owner="here", secrets=secrets)
+    gateways = NodeGateways(NoopGateway())
+    activities = WatchActivities(store, providers, monitors, gateways, cast(Client, signals), secrets, clock)
+
+    def start_following(provider_id: str) -> asyncio.Task[None]:
+        request = FollowProviderInput(provider_id=provider_id, session="s")
+        return asyncio.create_task(ActivityEnvironment().run(activities.follow_provider, request))
+
+    return start_following
+
+
+async def test_cannot_follow_unknown_provider(follow: Callable[[str], asyncio.Task[None]]) -> None:
+    with pytest.raises(NotFound, match="does not monitor provider nowhere"):
+        await follow("nowhere")
+
+
+async def test_follows_provider_across_reattachment(
+    monitors: ProviderMonitorRegistry, signals: SignalRecorder, follow: Callable[[str], asyncio.Task[None]]
+) -> None:
+    await monitors.add(MemoryProvider("one"))
+    await monitors.remove("one")
+    following = follow("one")
+    cursors = []
+    for _ in range(2):
+        await monitors.add(MemoryProvider("one"))
+        batch = await asyncio.wait_for(signals.batches.get(), 10)
+        assert batch.status == "active"
+        cursors.append(batch.cursor)
+        await monitors.remove("one")
+    assert cursors == sorted(set(cursors))
+    assert not following.done()
+    following.cancel()
