@@ -211,8 +211,9 @@ def _build_image(engine: _Engine, directory: Path, dockerfile: str, tag: str) ->
     write_build_context(archive, content, dockerfile=dockerfile, ignore=patterns, extra={}, mtime=time.time())
     content.seek(0)
     output = BuildLog(lambda line: None, redact=str)
-    build_options = {"tag": tag, "dockerfile": CONTEXT_DOCKERFILE, "network_mode": engine.network}
-    building = run_build(engine_url(), content, output.add_message, **build_options)
+    building = run_build(
+        engine_url(), content, output.add_message, tag=tag, dockerfile=CONTEXT_DOCKERFILE, network_mode=engine.network
+    )
     asyncio.run(asyncio.wait_for(building, _BUILD_TIMEOUT_S))
     return "\n".join(output.finish()) if output.error else ""
 

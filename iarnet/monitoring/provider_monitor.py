@@ -217,7 +217,7 @@ class ProviderMonitor:
                 await self.measure()
             else:
                 await self._save_health(await self.provider.check_health())
-            await self._address_repairer.keep()
+            await self._address_repairer.repair()
 
     async def _measure_capacity(self) -> None:
         """Measure total and managed usage together; their difference is the usage of other workloads."""

@@ -32,7 +32,7 @@ from iarnet.models.resources import Resources
 _FILE_NAMES = ("iarnet.yaml", "iarnet.yml")
 PORT_PROTOCOLS = ("http", "grpc", "websocket", "tcp", "udp")
 
-_Model = TypeVar("Made")
+_Model = TypeVar("_Model")
 
 
 class IarnetYamlReader:
