@@ -66,7 +66,7 @@ services:
   temporal:
     image: temporalio/server:1.32.0
     environment:
-      # This driver keeps its statements prepared; with `postgres12` the database parses each of them anew.
+      # This driver keeps its statements prepared; with `postgres12` the database parses each of them again.
       DB: postgres12_pgx
       POSTGRES_SEEDS: postgresql
       DB_PORT: 5432

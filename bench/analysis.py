@@ -16,7 +16,7 @@ from types import FrameType
 from typing import Any
 
 from bench.corpora.case import CorpusCase
-from bench.corpora.compose_holdout import MatchCounts, compare_with_holdout, unsupported_features, withheld_privileges
+from bench.corpora.compose_holdout import MatchCounts, blocked_privileges, compare_with_holdout, unsupported_features
 from bench.corpora.discovery import discover_cases
 from bench.corpora.start_commands import normalize_command
 from bench.large_repository import measure_large_repository
@@ -139,7 +139,7 @@ def _score_case(case: CorpusCase, scores: Scores, auditor: _FileAccessAuditor) -
     if case.compose_file:
         lost = unsupported_features(analysis) if analysis else [error_text]
         scores.for_metric("compose file read without loss").record(case, not lost, "no loss", lost)
-        privileges = withheld_privileges(analysis) if analysis else []
+        privileges = blocked_privileges(analysis) if analysis else []
         scores.for_metric("compose file needs no host privileges").record(case, not privileges, "nothing", privileges)
         if analysis and any(component.build for component in analysis.components):
             _score_holdout(case, scores, analysis, tree)

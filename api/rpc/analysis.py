@@ -53,5 +53,5 @@ def _matches(analysis: Analysis, name: str, value: str) -> bool:
 def _mismatch_warning(analysis: Analysis, name: str, value: str) -> AnalysisWarning:
     detected = ", ".join(sorted({getattr(each, name) for each in analysis.components} - {None})) or "none"
     return AnalysisWarning(
-        code="not-as-told", message=f"No component has the {name} {value[:100]!r}; found: {detected}."
+        code="hint-mismatch", message=f"No component has the {name} {value[:100]!r}; found: {detected}."
     )

@@ -21,7 +21,7 @@ from iarnet.models.component import Component
 from iarnet.sources.base import SourceTree
 
 _DIRECTORY_KEY_PREFIX = "in "
-_UNSUPPORTED_CODES = ("not-supported", "left-out")
+_UNSUPPORTED_CODES = ("not-supported", "skipped")
 
 
 @dataclass(frozen=True)
@@ -69,9 +69,9 @@ def unsupported_features(declared: Analysis) -> list[str]:
     return [warning.message for warning in declared.warnings if warning.code in _UNSUPPORTED_CODES]
 
 
-def withheld_privileges(declared: Analysis) -> list[str]:
+def blocked_privileges(declared: Analysis) -> list[str]:
     """Return the warnings about host privileges that the Compose file requests and that only a user can grant."""
-    return [warning.message for warning in declared.warnings if "withheld" in warning.code]
+    return [warning.message for warning in declared.warnings if "blocked" in warning.code]
 
 
 def compare_with_holdout(declared: Analysis, tree: SourceTree) -> tuple[MatchCounts, MatchCounts]:

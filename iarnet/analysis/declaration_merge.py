@@ -98,7 +98,7 @@ def _skipped_warning(component: DeclaredComponent, detector: str, app: AppDraft)
         f"{app.declared_by or 'a higher-priority file'}."
     )
     return AnalysisWarning(
-        code="left-out", message=message, file=origin.file or None, line=origin.line, severity="info"
+        code="skipped", message=message, file=origin.file or None, line=origin.line, severity="info"
     )
 
 

@@ -215,7 +215,7 @@ def _drop_privileged_capabilities(component: Component, draft: ComponentDraft) -
         return component
     requested = " ".join(component.capabilities)
     draft.warn(
-        "capability-withheld",
+        "capability-blocked",
         f"{draft.name} requests privileged capabilities ({', '.join(component.privileged_capabilities)}). "
         f'To grant them, pass --set {draft.name}.capabilities="{requested}"',
     )

@@ -23,7 +23,7 @@ class Analyzer(Protocol):
         ...
 
 
-ANALYZER_FALLBACK_WARNING = "analyser-failed"
+ANALYZER_FALLBACK_WARNING = "analyzer-failed"
 """Code of the warning that the external analyzer failed and the built-in one was used instead."""
 
 

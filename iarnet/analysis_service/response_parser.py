@@ -63,7 +63,7 @@ def _drop_privileges(analysis: Analysis) -> Analysis:
     """
     warnings = tuple(
         AnalysisWarning(
-            code="capability-withheld",
+            code="capability-blocked",
             message=f"{component.name} requests the Linux capabilities"
             f" {', '.join(component.privileged_capabilities)}, which only you can grant:"
             f' --set {component.name}.capabilities="{" ".join(component.capabilities)}"',

@@ -98,7 +98,7 @@ def test_only_user_can_grant_dangerous_capabilities(
     running.ok("deploy", source.url, "--name", app)
     assert capabilities(engine, single_container(running, app, "web")) == {"CHOWN"}
     [warning] = running.api("GET", f"/api/v1/apps/{app}/analysis").json()["warnings"]
-    assert warning["code"] == "capability-withheld"
+    assert warning["code"] == "capability-blocked"
     assert all(name in warning["message"] for name in ("SYS_ADMIN", "NET_RAW", "ALL"))
     granted = running.ok("deploy", app, "--set", "web.capabilities=cap_net_raw")
     assert "web runs with NET_RAW" in granted.out
@@ -149,7 +149,7 @@ volumes:
     assert engine.inspect_volume(found["Mounts"][0]["Name"])["Options"] in (None, {})
     assert capabilities(engine, found["Id"]) == set()
     codes = {w["code"] for w in running.api("GET", f"/api/v1/apps/{app}/analysis").json()["warnings"]}
-    assert {"withheld", "no-effect", "capability-withheld"} <= codes
+    assert {"blocked", "no-effect", "capability-blocked"} <= codes
 
 
 def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories: Path) -> None:

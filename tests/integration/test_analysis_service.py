@@ -101,7 +101,7 @@ async def test_response_matches_local_analysis(channel: grpc.aio.Channel) -> Non
 
 async def test_warns_about_wrong_language_or_framework(channel: grpc.aio.Channel) -> None:
     response = await call_analyze(channel, PROJECT, language="cobol", framework="rails")
-    mismatches = [each.message for each in response.warnings if each.code == "not-as-told"]
+    mismatches = [each.message for each in response.warnings if each.code == "hint-mismatch"]
     assert ["'cobol'; found: go" in mismatches[0], "'rails'" in mismatches[1], len(mismatches)] == [True, True, 2]
 
 

@@ -48,7 +48,7 @@ def _read_procfile(declaration: Declaration, files: RepoFiles, path: str) -> Non
             continue
         if _DEVELOPMENT_PROCESS.match(found[2]):
             message = f"{found[1]} is skipped: it is a development-only process."
-            warning = AnalysisWarning(code="left-out", message=message, file=path, line=number, severity="info")
+            warning = AnalysisWarning(code="skipped", message=message, file=path, line=number, severity="info")
             declaration.warnings.append(warning)
             continue
         declared = _process(found[1], found[2], directory, path, number, declaration)

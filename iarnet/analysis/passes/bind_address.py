@@ -31,14 +31,14 @@ def bind_all_interfaces(files: RepoFiles, app: AppDraft) -> None:
 
 _MESSAGES_BY_CODE = {
     "loopback": "binds to localhost only. The image is patched to listen on all interfaces.",
-    "hosts": "accepts only certain host names. The image is patched to accept all of them.",
+    "allowed-hosts": "accepts only certain host names. The image is patched to accept all of them.",
 }
 
 
 def _sed_command(files: RepoFiles, original: AnalysisWarning) -> str | None:
     lines = (files.text(original.file or "") or "").split("\n")
     line = lines[original.line - 1] if original.line and original.line <= len(lines) else ""
-    if original.code == "hosts":
+    if original.code == "allowed-hosts":
         return "s/= *[[(]/&'*', /" if _LIST_ASSIGNMENT.search(line) else None
     if _LOCALHOST.search(line):
         return f"s/{_LOCALHOST_SED}/0.0.0.0/"

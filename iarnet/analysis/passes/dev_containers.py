@@ -89,4 +89,4 @@ def _remove(app: AppDraft, draft: ComponentDraft, reason: str) -> None:
     app.drafts.remove(draft)
     app.edges = [edge for edge in app.edges if draft.name not in (edge.from_, edge.to)]
     message = f"Skipped {draft.name}: {reason}."
-    app.warnings.append(AnalysisWarning(code="left-out", message=message, severity="info"))
+    app.warnings.append(AnalysisWarning(code="skipped", message=message, severity="info"))

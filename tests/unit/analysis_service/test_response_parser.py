@@ -55,4 +55,4 @@ def test_drops_privileged_capabilities() -> None:
         response_parser.parse_analysis(response({**WEB, "capabilities": ["CHOWN", "SYS_ADMIN"]}, DB))
     )
     assert [each.capabilities for each in analysis.components] == [("CHOWN",), ()]
-    assert [(each.code, "SYS_ADMIN" in each.message) for each in analysis.warnings] == [("capability-withheld", True)]
+    assert [(each.code, "SYS_ADMIN" in each.message) for each in analysis.warnings] == [("capability-blocked", True)]

@@ -10,7 +10,7 @@ from typing import Literal
 
 from iarnet.analysis.declarations.yaml_tree import YamlNode
 
-SupportLevel = Literal["supported", "built-in", "no-effect", "withheld", "not-supported"]
+SupportLevel = Literal["supported", "built-in", "no-effect", "blocked", "not-supported"]
 
 
 @dataclass(frozen=True)
@@ -22,7 +22,7 @@ class FieldSupport:
     - `supported`: applied to the container.
     - `built-in`: IARNet already behaves this way.
     - `no-effect`: ignored, because it has no meaning in IARNet.
-    - `withheld`: blocked, because it would give a repository access to the host.
+    - `blocked`: blocked, because it would give a repository access to the host.
     - `not-supported`: not implemented.
 
     The last three are also the codes of the resulting warnings.
@@ -138,7 +138,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
     "network_mode=bridge": FieldSupport("built-in", "the container joins its application's network"),
     "network_mode=none": FieldSupport("supported", "disables networking"),
     "network_mode=host": FieldSupport(
-        "withheld", "the container stays on its application's network, and only published ports are reachable"
+        "blocked", "the container stays on its application's network, and only published ports are reachable"
     ),
     **_with_same_note(
         "supported",
@@ -157,7 +157,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "volumes.type volumes.source volumes.src volumes.target volumes.dst volumes.destination volumes.read_only"
         " volumes.tmpfs volumes.tmpfs.size volumes.tmpfs.mode",
     ),
-    "volumes.type=npipe": FieldSupport("withheld", _WINDOWS),
+    "volumes.type=npipe": FieldSupport("blocked", _WINDOWS),
     "volumes.type=cluster": FieldSupport("not-supported", "IARNet has no cluster volumes"),
     "volumes.type=image": FieldSupport("not-supported", "images cannot be mounted"),
     **_with_same_note("no-effect", _LOCAL_VOLUMES, "volumes.consistency volumes.bind volumes.volume.labels"),
@@ -166,7 +166,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
     "volumes.volume.subpath": FieldSupport("not-supported", "only whole volumes can be mounted"),
     "volumes.image": FieldSupport("not-supported", "images cannot be mounted"),
     "volumes_from": FieldSupport("supported", "mounts the volumes of another service"),
-    "volumes_from=container": FieldSupport("withheld", "it would give access to a container outside the application"),
+    "volumes_from=container": FieldSupport("blocked", "it would give access to a container outside the application"),
     **_with_same_note(
         "supported",
         "the source and the path of the file",
@@ -207,7 +207,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "build.cache_from build.cache_to build.no_cache build.pull build.platforms build.tags build.labels"
         " build.shm_size build.ulimits build.isolation build.provenance build.sbom build.no_cache_filter",
     ),
-    **_with_same_note("withheld", _HOST_ACCESS, "build.privileged build.entitlements"),
+    **_with_same_note("blocked", _HOST_ACCESS, "build.privileged build.entitlements"),
     "build.network": FieldSupport("no-effect", "builds use the network that `builds.network` configures"),
     **_with_same_note(
         "not-supported",
@@ -257,7 +257,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
     "privileged=false": FieldSupport("built-in", "containers are never privileged"),
     "use_api_socket=false": FieldSupport("built-in", "containers cannot access the engine's API"),
     "oom_kill_disable=false": FieldSupport("built-in", "the OOM killer is always enabled"),
-    "security_opt": FieldSupport("withheld", "containers always use the engine's default security profiles"),
+    "security_opt": FieldSupport("blocked", "containers always use the engine's default security profiles"),
     "security_opt=no-new-privileges": FieldSupport("built-in", "`no-new-privileges` is always set"),
     "security_opt=label": FieldSupport("no-effect", "containers always use the engine's default SELinux labels"),
     **_with_same_note(
@@ -276,7 +276,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
     **_with_same_note("no-effect", _WINDOWS, "isolation credential_spec cpu_count cpu_percent"),
     # Access to the host or to other containers.
     **_with_same_note(
-        "withheld",
+        "blocked",
         _HOST_ACCESS,
         "privileged use_api_socket devices device_cgroup_rules cgroup cgroup_parent ipc pid uts userns_mode"
         " oom_kill_disable blkio_config cpu_rt_period cpu_rt_runtime",
@@ -321,7 +321,7 @@ TOP_LEVEL_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
     **_with_same_note("built-in", _LOCAL_VOLUMES, "volumes.*.name volumes.*.labels volumes.*.driver=local"),
     **_with_same_note("no-effect", _LOCAL_VOLUMES, "volumes.*.driver volumes.*.driver_opts"),
     "volumes.*.external": FieldSupport(
-        "withheld", "the volume does not belong to the application, which gets a new empty volume instead"
+        "blocked", "the volume does not belong to the application, which gets a new empty volume instead"
     ),
     "volumes.*.external=false": FieldSupport("built-in", _LOCAL_VOLUMES),
     **_with_same_note("supported", "files that services can mount", "configs configs.* secrets secrets.*"),
@@ -375,7 +375,7 @@ def _check_field(
 ) -> Iterator[UnappliedField]:
     for item in node.value if isinstance(node.value, list) and node.value else [node]:
         field = _look_up(table, name, item)
-        if field.level in ("no-effect", "withheld", "not-supported"):
+        if field.level in ("no-effect", "blocked", "not-supported"):
             yield UnappliedField(display_name, field, item)
         elif isinstance(item.value, dict) and any(known.startswith(f"{name}.") for known in table):
             yield from find_unapplied_fields(item.value, table, f"{name}.", f"{display_name}.")

@@ -193,7 +193,9 @@ def _translate_bind_mount(files: RepoFiles, mount: ComposeMount, mounts: Service
     else:
         mounts.add_volume(f"folder-{path}", mount)
         mounts.warn(
-            "kept", f"{mount.source} is not in the repository; a volume is mounted at {mount.target} instead.", mount
+            "mount-became-volume",
+            f"{mount.source} is not in the repository; a volume is mounted at {mount.target} instead.",
+            mount,
         )
 
 
@@ -214,7 +216,7 @@ def _translate_host_mount(mount: ComposeMount, mounts: ServiceMounts) -> None:
     source = posixpath.normpath(mount.source)
     if _SYSTEM_PATH.fullmatch(source) or mount.read_only or _FILE_NAME.fullmatch(posixpath.basename(source)):
         message = f"Host path {mount.source} is not mounted at {mount.target}: repositories cannot access host files."
-        mounts.warn("withheld", message, mount)
+        mounts.warn("blocked", message, mount)
         if source in _KERNEL_PATHS:
             mounts.kernel_paths[posixpath.normpath(mount.target)] = source
     else:

@@ -362,7 +362,7 @@ class _ProjectTranslator:
             message = (
                 f"{source} is copied into the image at {target} instead of mounted; changes need a new deployment."
             )
-            self._warn("baked", message, spec["volumes"], "info")
+            self._warn("mount-copied-to-image", message, spec["volumes"], "info")
         if bind_mounts:
             declared.facts["bind_mounts"] = tuple(bind_mounts)
         for code, message, node in mounts.notes:
@@ -412,7 +412,7 @@ class _ProjectTranslator:
         if (pids_limit := service_fields.find_pids_limit(spec)) is not None:
             container_spec["pids_limit"] = pids_limit
         for name, node in container_options.find_host_sysctls(container_spec.get("sysctls")):
-            self._warn("withheld", f"{declared.name}.sysctls: {name} is blocked: it affects the whole host.", node)
+            self._warn("blocked", f"{declared.name}.sysctls: {name} is blocked: it affects the whole host.", node)
         labels: dict[str, str] = {}
         for node in spec["label_file"].items("label_file") if "label_file" in spec else ():
             labels |= container_options.drop_reserved_labels(
@@ -463,7 +463,7 @@ class _ProjectTranslator:
         )
 
 
-_VERDICTS = {"no-effect": "is ignored", "withheld": "is blocked", "not-supported": "is not supported"}
+_VERDICTS = {"no-effect": "is ignored", "blocked": "is blocked", "not-supported": "is not supported"}
 _USER_PLACEHOLDER = re.compile(r"(?:[A-Z]+(?::[A-Z]+)?)?")
 """A placeholder such as `UID:GID` that users are meant to fill in. It is not a real user name."""
 

@@ -129,7 +129,7 @@ def check_dockerfile_buildable(files: RepoFiles, path: str) -> AnalysisWarning |
         return AnalysisWarning(code="broken-dockerfile", message=error.message, file=path) if "/" in path else None
     if missing := _required_build_arg(files, path):
         message = f"{path} is skipped because the build argument {missing} has no default value."
-        return AnalysisWarning(code="dockerfile-of-many", message=message, file=path)
+        return AnalysisWarning(code="dockerfile-needs-arguments", message=message, file=path)
     artifact = _missing_artifact(files, path)
     if artifact and not find_prebuilt_go_binary(files, path):
         message = (

@@ -323,7 +323,7 @@ def _warn_about_allowed_hosts(scan: _ProjectScan, evidence: EvidenceCollector) -
         if listed and None not in hosts and "*" not in hosts:
             allowed = ", ".join(map(str, hosts)) or "localhost"
             message = f"ALLOWED_HOSTS allows only {allowed}. Django responds to any other host with status 400."
-            evidence.warn("hosts", message, module.path, listed.lineno)
+            evidence.warn("allowed-hosts", message, module.path, listed.lineno)
 
 
 def _process_files(files: RepoFiles, scan: _ProjectScan, process: PythonProcess) -> frozenset[str] | None:

@@ -91,7 +91,7 @@ def test_blocks_host_wide_sysctls() -> None:
     declaration = read_compose(
         "services:\n  web:\n    image: x\n    sysctls: {vm.max_map_count: 1, net.core.somaxconn: 2}\n"
     )
-    assert warning_codes(declaration) == [("withheld", 4)]
+    assert warning_codes(declaration) == [("blocked", 4)]
     assert declaration.components[0].facts["container"] == ContainerOptions(sysctls={"net.core.somaxconn": "2"})
 
 
@@ -171,10 +171,10 @@ def test_directories_outside_repository_become_volumes() -> None:
     )
     assert declaration.components[0].facts["container"] == ContainerOptions(tmpfs={"/t": "size=1048576,mode=700"})
     assert [(w.code, w.line) for w in declaration.warnings] == [
-        ("kept", 5),
+        ("mount-became-volume", 5),
         ("host-folder", 6),
-        ("withheld", 7),
-        ("withheld", 8),
+        ("blocked", 7),
+        ("blocked", 8),
         ("not-in-repository", 9),
     ]
 

@@ -32,7 +32,7 @@ def markdown_row(name: str, field: FieldSupport) -> str:
 def test_documentation_matches_tables(table: dict[str, FieldSupport], title: str) -> None:
     text = PAGE.read_text().partition(f"<!-- {title} -->")[2].partition("<!-- end -->")[0]
     sections = {part.partition("\n")[0].strip(): part.splitlines() for part in text.split("### ")[1:]}
-    for level in ("supported", "built-in", "no-effect", "withheld", "not-supported"):
+    for level in ("supported", "built-in", "no-effect", "blocked", "not-supported"):
         expected = [markdown_row(name, field) for name, field in sorted(table.items()) if field.level == level]
         listed = [line for line in sections.get(f"`{level}`", []) if line.startswith("| `")]
         assert listed == expected, level
@@ -52,9 +52,9 @@ def test_support_can_depend_on_value() -> None:
         "privileged: false\nnetwork_mode: host\nipc: 'service:db'\nsecurity_opt: [no-new-privileges=true, seccomp=a]"
     )
     assert unapplied_fields(text) == [
-        ("network_mode", "withheld", 2),
+        ("network_mode", "blocked", 2),
         ("ipc", "not-supported", 3),
-        ("security_opt", "withheld", 4),
+        ("security_opt", "blocked", 4),
     ]
     assert unapplied_fields("network_mode: none") == []
     assert unapplied_fields("network_mode: 'container:x'") == [("network_mode", "not-supported", 1)]
@@ -70,7 +70,7 @@ def test_checks_nested_fields_and_user_defined_names() -> None:
     ]
     assert unapplied_fields(
         "volumes:\n  data: {external: true}\n  own: {external: false}", dict(TOP_LEVEL_FIELD_SUPPORT)
-    ) == [("volumes.data.external", "withheld", 2)]
+    ) == [("volumes.data.external", "blocked", 2)]
 
 
 def test_reports_unknown_fields() -> None:

@@ -200,7 +200,7 @@ def test_translates_volumes_and_warns_about_bind_mounts() -> None:
         Volume(name="more", path="/more", read_only=True),
     )
     assert facts["bind_mounts"] == (("conf", "/etc/conf"),)
-    assert [w.code for w in declaration.warnings] == ["baked", "withheld"]
+    assert [w.code for w in declaration.warnings] == ["mount-copied-to-image", "blocked"]
 
 
 def test_falls_back_to_sample_compose_file() -> None:
@@ -276,7 +276,7 @@ def test_activates_default_profile_if_every_service_has_one() -> None:
 
 def test_warns_about_unapplied_fields() -> None:
     _, declaration = read_service("image: x\nprivileged: true\nx-note: fine")
-    assert [(w.code, w.line) for w in declaration.warnings] == [("withheld", 4)]
+    assert [(w.code, w.line) for w in declaration.warnings] == [("blocked", 4)]
 
 
 def test_combines_include_extends_and_override() -> None:
@@ -359,7 +359,7 @@ def test_rewrites_host_kernel_paths_for_monitoring_agents() -> None:
     assert found["command"] == ("--path.procfs=/proc", "--path.rootfs=/", "--skip=^/(sys|proc)(/rootfs|$)")
     env = {variable.name: variable.value for variable in found["env"]}  # type: ignore[attr-defined]
     assert env == {"HOST_SYS": "/sys", "HOST_ETC": "/etc", "OTHER": "/host/system"}
-    assert [w.code for w in declaration.warnings] == ["withheld"] * 4
+    assert [w.code for w in declaration.warnings] == ["blocked"] * 4
 
 
 @pytest.mark.parametrize(

@@ -34,4 +34,4 @@ def test_skips_development_only_processes() -> None:
     declaration = ProcfileReader().read(TreeFiles(MemoryTree({"Procfile": text})))
     assert declaration is not None
     assert [c.name for c in declaration.components] == ["web"]
-    assert [(w.code, w.line) for w in declaration.warnings] == [("left-out", 2), ("left-out", 3), ("left-out", 4)]
+    assert [(w.code, w.line) for w in declaration.warnings] == [("skipped", 2), ("skipped", 3), ("skipped", 4)]

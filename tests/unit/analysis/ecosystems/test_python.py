@@ -533,7 +533,7 @@ def test_warns_about_fixed_allowed_hosts(hosts: str, warns: bool) -> None:
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
         "shop/settings.py": f"import os\nKEY = os.environ.get('KEY')\nALLOWED_HOSTS = {hosts}\n",
     }
-    assert ("hosts" in warning_codes(detect(DETECTOR, files))) is warns
+    assert ("allowed-hosts" in warning_codes(detect(DETECTOR, files))) is warns
 
 
 def test_sets_django_settings_module_if_wsgi_does_not() -> None:

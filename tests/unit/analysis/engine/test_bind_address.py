@@ -49,4 +49,4 @@ def test_django_allows_all_hosts(hosts: str) -> None:
     build = analysis.components[0].build
     assert build
     assert """RUN ["sed", "-i", "2s/= *[[(]/&'*', /", "./shop/settings.py"]""" in (build.dockerfile_inline or "")
-    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("hosts", "info")]
+    assert [(warning.code, warning.severity) for warning in analysis.warnings] == [("allowed-hosts", "info")]

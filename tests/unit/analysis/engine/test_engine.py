@@ -175,7 +175,7 @@ def test_iarnet_yaml_takes_precedence_over_compose() -> None:
     assert names(analysis) == ["web", "db"]
     assert web.ports == (Port(port=9000, publish="exact", host_port=8088),)
     assert (web.working_dir, web.user) == ("/srv", "app")
-    assert set(codes(analysis)) == {"contradiction", "left-out"}
+    assert set(codes(analysis)) == {"contradiction", "skipped"}
 
 
 def test_a_compose_build_without_its_dockerfile_is_generated() -> None:
@@ -552,7 +552,7 @@ def test_withholds_privileged_capabilities() -> None:
     compose = "services:\n  web:\n    image: a\n    cap_add: [cap_sys_admin, chown, ALL]\n"
     analysis = analyze_files({"compose.yaml": compose})
     assert set(get_component(analysis, "web").capabilities) == UNPRIVILEGED_CAPABILITIES
-    [warning] = [w for w in analysis.warnings if w.code == "capability-withheld"]
+    [warning] = [w for w in analysis.warnings if w.code == "capability-blocked"]
     assert "SYS_ADMIN, ALL" in warning.message
     assert '--set web.capabilities="SYS_ADMIN CHOWN ALL DAC_OVERRIDE' in warning.message
 

@@ -151,7 +151,7 @@ def test_skips_parameterized_dockerfile(dockerfile: str) -> None:
     }
     analysis = analyze(MemoryTree(files))
     assert [component.root for component in analysis.components] == ["api"]
-    assert "dockerfile-of-many" in {warning.code for warning in analysis.warnings}
+    assert "dockerfile-needs-arguments" in {warning.code for warning in analysis.warnings}
 
 
 def test_generates_dockerfile_if_image_has_no_command() -> None:
