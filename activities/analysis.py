@@ -3,7 +3,7 @@
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.analysis_service.base import Analyzer, analyzer_digest, is_analysis_current, is_analysis_final
+from iarnet.analysis_service.base import Analyzer, analyzer_source_digest, is_analysis_current, is_analysis_reusable
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import SourceSnapshot
@@ -34,10 +34,10 @@ class AnalysisActivities:
                     hint=f"iarnet import {request.app}",
                 )
             analysis = await self._store.revisions.get_analysis(request.app, source.app_tree)
-            if analysis is not None and is_analysis_current(analysis) and is_analysis_final(analysis):
+            if analysis is not None and is_analysis_current(analysis) and is_analysis_reusable(analysis):
                 return _to_result(source, analysis, cached=True)
             fresh = await self._analyzer.analyze(request.app, source.tree, source.git.subdir)
-            fresh = fresh.model_copy(update={"tree": source.app_tree, "analyzer_digest": analyzer_digest()})
+            fresh = fresh.model_copy(update={"tree": source.app_tree, "analyzer_digest": analyzer_source_digest()})
             await self._store.revisions.save_analysis(request.app, fresh)
             return _to_result(source, fresh, cached=False)
 

@@ -7,7 +7,7 @@ from contextlib import suppress
 from temporalio import activity
 from temporalio.service import RPCError
 
-from activities.errors import failure_to_application_error, redact_error, to_failure
+from activities.errors import failure_to_application_error, redact_error, to_deployment_failure
 from activities.heartbeat import auto_heartbeat
 from activities.instances import InstanceActivities
 from iarnet.errors import IarnetError
@@ -56,7 +56,7 @@ class BatchActivities:
             await self._handlers[operation.kind](op_input)
         except IarnetError as error:
             activity.logger.info("operation failed: %s", error.code)
-            failure = to_failure(redact_error(error, self._secrets))
+            failure = to_deployment_failure(redact_error(error, self._secrets))
             return None if error.retryable else BatchStep(operation=operation.id, state="failed", failure=failure)
         except Exception:
             activity.logger.exception("unexpected error")

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.builds.base import Builder
+from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.image import BuildRequest, BuildResult
@@ -29,7 +29,7 @@ indistinguishable from an unreachable node.
 class BuildActivities:
     """Activities that build container images."""
 
-    def __init__(self, store: Store, builder: Builder) -> None:
+    def __init__(self, store: Store, builder: ImageBuilder) -> None:
         self._store = store
         self._builder = builder
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_BUILDS)
@@ -43,7 +43,7 @@ class BuildActivities:
         async with auto_heartbeat(), self._slots, self._saving_log(request, lines):
             try:
                 result = await self._builder.build(request, lines.append)
-                fault_injection.crash_if_armed("image.built")
+                fault_injection.crash_if_fault_armed("image.built")
             except IarnetError as error:
                 error.component = request.component
                 raise

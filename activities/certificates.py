@@ -144,9 +144,9 @@ class CertificateActivities:
 
     async def _save(self, pair: IssuedCertificate) -> None:
         await self._secrets.put(pair.certificate.key, pair.key)
-        fault_injection.crash_if_armed("key.stored")
+        fault_injection.crash_if_fault_armed("key.stored")
         await self._store.domains.put_certificate(pair.certificate)
-        fault_injection.crash_if_armed("certificate.recorded")
+        fault_injection.crash_if_fault_armed("certificate.recorded")
 
     async def _delete_old_keys(self, certificate: Certificate) -> None:
         """Delete the previous certificate's key and any keys orphaned by a crash."""

@@ -10,7 +10,7 @@ from iarnet.analysis_service.base import is_analysis_current
 from iarnet.errors import GatewayError, NotFound
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
-from iarnet.models.activity_io import BeginInput, FinishInput
+from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
@@ -48,13 +48,13 @@ class DeploymentRecordActivities:
         self._gateway = gateway or NoopGateway()
 
     @activity.defn
-    async def begin_change(self, begin: BeginInput) -> Deployment:
+    async def begin_change(self, begin: BeginChangeInput) -> Deployment:
         """Increment the application's epoch and record the deployment. Idempotent per workflow run."""
         node = await self._select_node(begin.app)
         deployment = await self._store.deployments.begin(
             begin.model_copy(update={"node": node, "trace": get_trace_id()})
         )
-        fault_injection.crash_if_armed("deployment.begun")
+        fault_injection.crash_if_fault_armed("deployment.begun")
         await self._add_event(deployment, "change.begun", f"{begin.cause}: deployment {deployment.id} started")
         return deployment
 
@@ -66,7 +66,7 @@ class DeploymentRecordActivities:
         return source.commit if source and analysis and is_analysis_current(analysis) else ""
 
     @activity.defn
-    async def finish_change(self, finish: FinishInput) -> ChangeResult:
+    async def finish_change(self, finish: FinishChangeInput) -> ChangeResult:
         """Record the application's state, then the deployment's result, then release unused resources.
 
         The order matters: a client that sees the result may immediately start a change based on the application's
@@ -79,11 +79,11 @@ class DeploymentRecordActivities:
         if app_exists := not is_deleted and await self._app_exists(deployment.app):
             await self._update_app(finish, running)
         await self._store.deployments.finish(deployment.id, finish.status, finish.progress, finish.failure)
-        fault_injection.crash_if_armed("deployment.finished")
+        fault_injection.crash_if_fault_armed("deployment.finished")
         if app_exists:
             await self._release_unused(finish, running)
         if is_deleted:
-            fault_injection.crash_if_armed("app.deleted")
+            fault_injection.crash_if_fault_armed("app.deleted")
             for domain in domains:
                 await self._on_domain_removed(domain.host)
         detail = f": {finish.failure.message}" if finish.failure else ""
@@ -118,7 +118,7 @@ class DeploymentRecordActivities:
         except GatewayError:
             return []  # a change that needs the gateway has already failed with this error
 
-    async def _release_unused(self, finish: FinishInput, running: list[Instance]) -> None:
+    async def _release_unused(self, finish: FinishChangeInput, running: list[Instance]) -> None:
         """Release unused reservations of this and interrupted earlier changes, and leases of removed instances.
 
         An application that has run before keeps its host ports, even while stopped.
@@ -136,14 +136,14 @@ class DeploymentRecordActivities:
         if not (running or app.revision):
             await self._store.ledger.release_ports(deployment.app)
 
-    async def _update_app(self, finish: FinishInput, running: list[Instance]) -> None:
+    async def _update_app(self, finish: FinishChangeInput, running: list[Instance]) -> None:
         deployment = finish.deployment
         apps = self._store.apps
         if finish.status == "succeeded" and finish.kind == "deploy":
             revision = await self._store.revisions.get(deployment.app, finish.progress.revision)
             assert revision is not None, "a deployed revision is stored"
             await apps.set_running(deployment.app, revision.number, revision.commit, deployment.epoch)
-            fault_injection.crash_if_armed("revision.running")
+            fault_injection.crash_if_fault_armed("revision.running")
         else:
             await apps.set_status(deployment.app, _app_status(finish, running), deployment.epoch)
         if finish.reverted_overrides:
@@ -171,7 +171,7 @@ class DeploymentRecordActivities:
         await self._store.events.add(event)
 
 
-def _app_status(finish: FinishInput, running: list[Instance]) -> AppStatus:
+def _app_status(finish: FinishChangeInput, running: list[Instance]) -> AppStatus:
     if finish.status == "succeeded":
         return "stopped" if finish.kind == "stop" else "running"
     if finish.status == "failed":

@@ -57,8 +57,8 @@ def _is_final(error: IarnetError, count: int) -> bool:
     return not error.retryable or count >= _ERROR_LIMITS.get(type(error), _DEFAULT_ERROR_LIMIT)
 
 
-def to_failure(error: BaseException) -> DeploymentFailure:
-    """Convert an exception from an activity, a child workflow or workflow code to a user-facing `Failure`."""
+def to_deployment_failure(error: BaseException) -> DeploymentFailure:
+    """Convert an exception from an activity, a child workflow or workflow code to a `DeploymentFailure`."""
     if isinstance(error, IarnetError):
         return _from_iarnet_error(error)
     cause = _root_cause(error)
@@ -75,7 +75,7 @@ def to_failure(error: BaseException) -> DeploymentFailure:
 
 
 def failure_to_application_error(failure: DeploymentFailure) -> ApplicationError:
-    """Convert a `Failure` to the non-retryable `ApplicationError` that fails a run, typed by the failure's code."""
+    """Convert a `DeploymentFailure` to the non-retryable `ApplicationError` that fails a run."""
     has_prefix = not failure.component or failure.message.startswith(failure.component)
     component = "" if has_prefix else f"{failure.component}: "
     message = _append_hint(component + failure.message, failure.hint)
@@ -177,7 +177,7 @@ class _ActivityInbound(ActivityInboundInterceptor):
         try:
             result = await self._execute_mapping_disk_full(input)
             self._errors.reset()
-            fault_injection.crash_if_armed(f"{activity.info().activity_type}.done")
+            fault_injection.crash_if_fault_armed(f"{activity.info().activity_type}.done")
             return result
         except IarnetError as error:
             activity.logger.info("activity failed: %s", error.code)

@@ -17,7 +17,7 @@ from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import Service
-from iarnet.monitoring.base import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
+from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Store
@@ -55,7 +55,7 @@ class InstanceActivities:
             await _wait_for_released_ports(provider, before, services)
             for name in operation.admits:
                 if instance := await provider.inspect(name):
-                    await gateway.admit(instance)
+                    await gateway.admit_endpoint(instance)
 
     @activity.defn
     async def pull_image(self, op_input: OperationInput) -> None:
@@ -76,13 +76,13 @@ class InstanceActivities:
         provider = self._providers.get(op_input.operation.provider_id)
         async with auto_heartbeat():
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
-            fault_injection.crash_if_armed("instance.intended")
+            fault_injection.crash_if_fault_armed("instance.intended")
             try:
                 await provider.ensure_image(spec.image, self._images)
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     instance = await provider.deploy(spec)
                     await self._store.instances.record(instance)
-                fault_injection.crash_if_armed("instance.recorded")
+                fault_injection.crash_if_fault_armed("instance.recorded")
                 return await self._await_and_admit(op_input, provider, spec, instance)
             except IarnetError as error:
                 await attach_failure_logs(error, provider, spec)
@@ -114,11 +114,11 @@ class InstanceActivities:
                 # The name belongs to another application's instance, so ours was never created.
                 return
             drain_timeout_s = _HELD_DRAIN_TIMEOUT_S if operation.hold else _DRAIN_TIMEOUT_S
-            await gateway.drain(operation.instance, drain_timeout_s, hold=operation.hold)
-            fault_injection.crash_if_armed("instance.drained")
+            await gateway.drain_endpoint(operation.instance, drain_timeout_s, hold=operation.hold)
+            fault_injection.crash_if_fault_armed("instance.drained")
             async with self._handling(provider.info.id, operation.instance, EXPECTED_REMOVE_EVENTS):
                 await provider.remove(operation.instance, op_input.epoch)
-                fault_injection.crash_if_armed("container.removed")
+                fault_injection.crash_if_fault_armed("container.removed")
                 # With `hold`, the capacity stays reserved for a rollback until the change ends.
                 lease = "" if operation.hold else operation.instance
                 await self._store.instances.delete(operation.instance, operation.provider_id, lease=lease)
@@ -131,7 +131,7 @@ class InstanceActivities:
         async with auto_heartbeat():
             await self._check_epoch(op_input)
             await self._gateways.get(operation.provider_id).serve(op_input.app, operation.provider_id, ())
-            fault_injection.crash_if_armed("services.closed")
+            fault_injection.crash_if_fault_armed("services.closed")
             await provider.release(op_input.app, op_input.epoch, operation.volumes)
 
     async def _check_epoch(self, op_input: OperationInput) -> None:
@@ -142,9 +142,9 @@ class InstanceActivities:
         app = await self._store.apps.get(op_input.app)
         if app.epoch > op_input.epoch:
             raise StaleEpoch(
-                f"A newer change of {app.name} (epoch {app.epoch}) has superseded epoch {op_input.epoch}.",
+                f"Epoch {op_input.epoch} of {app.name} was superseded by a newer change (epoch {app.epoch}).",
                 where=op_input.operation.id,
-                hint="Follow the newer change instead.",
+                hint=f"Follow the newer change with `iarnet status {app.name}`.",
             )
 
     async def _await_and_admit(
@@ -155,11 +155,11 @@ class InstanceActivities:
         An instance that only has to be started is admitted later, by its `ready` operation.
         """
         instance = await wait_for_instance(provider, spec, op_input.operation.until, recorded)
-        fault_injection.crash_if_armed("instance.ready")
+        fault_injection.crash_if_fault_armed("instance.ready")
         if instance != recorded:
             await self._store.instances.record(instance)
         if op_input.operation.until == "healthy":
-            await self._gateways.get(provider.info.id).admit(instance)
+            await self._gateways.get(provider.info.id).admit_endpoint(instance)
         return instance
 
 

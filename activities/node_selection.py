@@ -22,7 +22,7 @@ def single_node_selector(node: str) -> NodeSelector:
     return select
 
 
-def shared_store_selector(node: str, store: Store, clock: Clock) -> NodeSelector:
+def multi_node_selector(node: str, store: Store, clock: Clock) -> NodeSelector:
     """Return the selector for a node that shares its store. It prefers the node where the application runs."""
 
     async def select(app: str) -> str:

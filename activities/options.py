@@ -145,6 +145,6 @@ def build_task_queue(node: str) -> str:
     return f"iarnet.node.{node}.builds"
 
 
-def watch_task_queue(node: str) -> str:
+def provider_watch_task_queue(node: str) -> str:
     """Return the task queue for the long-running provider-following activities on `node`."""
     return f"iarnet.node.{node}.watches"

@@ -10,9 +10,9 @@ from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver, TargetRevision
-from activities.prepare.snapshot import AppSnapshot, load_snapshot
+from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.errors import AlreadyExists, IarnetError, InsufficientCapacity, PayloadTooLarge, ProviderUnavailable
-from iarnet.models.activity_io import PrepareInput
+from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
@@ -23,24 +23,29 @@ from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import SelectProvidersRequest
 from iarnet.placement.scheduler import place_components
-from iarnet.planning.batches import group_into_batches
-from iarnet.planning.demands import deployment_leases, placement_demand, selection_lease, without_own_reservations
-from iarnet.planning.desired import build_instance_specs
-from iarnet.planning.diff import DesiredInstance, DiffInput, diff_instances
-from iarnet.planning.gateway_ports import GatewayPortsDiff, add_serve_operations
-from iarnet.planning.graph import connected_groups, dependency_closure
-from iarnet.planning.irreversible import find_irreversible_effects, find_stranded_instances
+from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure
+from iarnet.planning.desired_state import build_instance_specs
+from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
+from iarnet.planning.gateway_ports import GatewayPortsDiff, add_gateway_listener_operations
+from iarnet.planning.image_pulls import add_image_pull_operations
+from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
 from iarnet.planning.network_size import assign_network_sizes
+from iarnet.planning.operation_batches import group_into_batches
 from iarnet.planning.plan_notes import (
-    deferred_override_notes,
     downtime_notes,
-    observed_value_notes,
     port_handover_notes,
     privilege_notes,
-    stranded_instance_notes,
+    rollback_override_notes,
+    runtime_detected_value_notes,
+    unremovable_instance_notes,
 )
 from iarnet.planning.public_urls import https_urls_by_port
-from iarnet.planning.pulls import add_pull_operations
+from iarnet.planning.resource_demands import (
+    deployment_leases,
+    placement_demand,
+    selection_lease,
+    without_own_reservations,
+)
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -76,7 +81,7 @@ class PlanningActivities:
         self._node = node
 
     @activity.defn
-    async def prepare_change(self, prepare: PrepareInput) -> Plan | None:
+    async def prepare_change(self, prepare: PrepareChangeInput) -> Plan | None:
         """Plan a change, reserve its capacity and ports, and store the plan. A dry run writes nothing.
 
         Returns:
@@ -88,7 +93,7 @@ class PlanningActivities:
         if prepare.deployment.node != self._node:
             return None
         async with auto_heartbeat():
-            snapshot = await load_snapshot(self._store, self._providers, self._owner, prepare.request.app)
+            snapshot = await load_app_snapshot(self._store, self._providers, self._owner, prepare.request.app)
             plan = await (
                 self._plan_deployment(prepare, snapshot)
                 if prepare.kind == "deploy"
@@ -103,7 +108,7 @@ class PlanningActivities:
     @activity.defn
     async def select_providers(self, request: SelectProvidersRequest) -> Placement:
         """Place the latest revision's components, deployed or not. `reserve` holds the capacity for 60 s."""
-        snapshot = await load_snapshot(self._store, self._providers, self._owner, request.app)
+        snapshot = await load_app_snapshot(self._store, self._providers, self._owner, request.app)
         latest = await self._revisions.resolve_latest(request.app)
         scope = dependency_closure(request.components, [c.name for c in latest.components], latest.edges)
         placement = self._place((), latest, snapshot, scope or None)
@@ -114,13 +119,13 @@ class PlanningActivities:
             await self._reserve([selection_lease(request, c, provider, until) for c, provider in requested], snapshot)
         return placement
 
-    async def _plan_teardown(self, prepare: PrepareInput, snapshot: AppSnapshot) -> Plan:
+    async def _plan_teardown(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         """Plan the removal of all instances of the application."""
         active = [s.info.id for s in self._candidate_providers(snapshot) if s.status == "active"]
         volumes = await self._volumes_to_delete(prepare)
         release = dict.fromkeys(active, volumes)
         operations, kept = diff_instances(
-            DiffInput(
+            InstanceDiffInput(
                 desired=(),
                 actual=snapshot.actual,
                 old_edges=await self._old_edges(prepare, snapshot),
@@ -135,18 +140,18 @@ class PlanningActivities:
             cause=prepare.request.cause,
             operations=operations,
             kept=kept,
-            notes=tuple(stranded_instance_notes(snapshot.actual, snapshot.unreachable)),
+            notes=tuple(unremovable_instance_notes(snapshot.actual, snapshot.unreachable)),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
 
-    async def _old_edges(self, prepare: PrepareInput, snapshot: AppSnapshot) -> Sequence[Edge]:
+    async def _old_edges(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Sequence[Edge]:
         """Return the edges among the existing instances. In a rollback, those of the reverted revision."""
         revision = snapshot.previous
         if prepare.reverted_revision:
             revision = await self._store.revisions.get(prepare.request.app, prepare.reverted_revision)
         return revision.edges if revision else ()
 
-    async def _volumes_to_delete(self, prepare: PrepareInput) -> tuple[str, ...]:
+    async def _volumes_to_delete(self, prepare: PrepareChangeInput) -> tuple[str, ...]:
         """List the volumes to delete, from all revisions: a removed or failed component may have left one."""
         if prepare.kind != "delete" or prepare.request.keep_data:
             return ()
@@ -154,7 +159,7 @@ class PlanningActivities:
         volumes = ((v.owner_component or c.name, v.name) for r in revisions for c in r.components for v in c.volumes)
         return tuple(sorted({f"{component}/{volume}" for component, volume in volumes}))
 
-    async def _plan_deployment(self, prepare: PrepareInput, snapshot: AppSnapshot) -> Plan:
+    async def _plan_deployment(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         target = await self._revisions.resolve_target(prepare)
         revision = target.revision
         request = prepare.request
@@ -167,7 +172,7 @@ class PlanningActivities:
         desired, port_diffs, notes = await self._desired_state(prepare, target, placement, snapshot, scope)
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
         operations, kept = diff_instances(
-            DiffInput(
+            InstanceDiffInput(
                 desired=desired,
                 actual=snapshot.actual,
                 edges=revision.edges,
@@ -181,8 +186,8 @@ class PlanningActivities:
             )
         )
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
-        operations = add_pull_operations(operations, snapshot.actual, builders)
-        operations = add_serve_operations(
+        operations = add_image_pull_operations(operations, snapshot.actual, builders)
+        operations = add_gateway_listener_operations(
             operations, snapshot.complete_port_diffs(port_diffs, kept, scope), snapshot.actual
         )
         operations = assign_network_sizes(operations, kept)
@@ -198,23 +203,23 @@ class PlanningActivities:
             placement=placement,
             notes=(
                 *notes,
-                *observed_value_notes(request.observed),
-                *deferred_override_notes(revision.number, target.deferred_overrides),
+                *runtime_detected_value_notes(request.observed),
+                *rollback_override_notes(revision.number, target.deferred_overrides),
                 *privilege_notes(revision.components),
                 *downtime_notes(operations),
                 *port_handover_notes(operations),
-                *stranded_instance_notes(snapshot.actual, snapshot.unreachable),
+                *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),
             ),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
 
-    def _candidate_providers(self, snapshot: AppSnapshot) -> list[ProviderState]:
+    def _candidate_providers(self, snapshot: AppStateSnapshot) -> list[ProviderState]:
         """Exclude providers that only other nodes can reach. Inactive ones stay, so placement can report why."""
         local_ids = {provider.info.id for provider in self._providers.all()}
         return [s for s in snapshot.states.values() if s.info.id in local_ids or s.status != "active"]
 
     def _place(
-        self, avoid: Sequence[str], revision: Revision, snapshot: AppSnapshot, scope: set[str] | None
+        self, avoid: Sequence[str], revision: Revision, snapshot: AppStateSnapshot, scope: set[str] | None
     ) -> Placement:
         """Place the components. One that already runs on a reachable provider stays there."""
         current_provider = {
@@ -224,7 +229,9 @@ class PlanningActivities:
         }
         requested = [c for c in revision.components if scope is None or c.name in scope]
         demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in requested}
-        connected = connected_groups(demands, [e for e in revision.edges if e.from_ in demands and e.to in demands])
+        connected = connected_component_groups(
+            demands, [e for e in revision.edges if e.from_ in demands and e.to in demands]
+        )
         states = [s for s in self._candidate_providers(snapshot) if s.info.id not in avoid]
         return place_components(
             [[demands[n] for n in sorted(group)] for group in connected],
@@ -234,10 +241,10 @@ class PlanningActivities:
 
     async def _desired_state(
         self,
-        prepare: PrepareInput,
+        prepare: PrepareChangeInput,
         target: TargetRevision,
         placement: Placement,
-        snapshot: AppSnapshot,
+        snapshot: AppStateSnapshot,
         scope: set[str] | None,
     ) -> tuple[list[DesiredInstance], dict[str, GatewayPortsDiff], list[str]]:
         desired: list[DesiredInstance] = []
@@ -278,7 +285,7 @@ class PlanningActivities:
         return desired, port_diffs, notes
 
     async def _foreign_ports(
-        self, provider_id: str, components: Sequence[Component], snapshot: AppSnapshot
+        self, provider_id: str, components: Sequence[Component], snapshot: AppStateSnapshot
     ) -> set[HostPort]:
         """Return the wanted ports that a foreign process has bound on all addresses of the provider's host."""
         served = {(port.port, port.transport) for port in snapshot.served_ports(provider_id)}
@@ -289,7 +296,7 @@ class PlanningActivities:
         }
 
     async def _components_with_stale_addresses(
-        self, revision: Revision, port_diffs: Mapping[str, GatewayPortsDiff], snapshot: AppSnapshot
+        self, revision: Revision, port_diffs: Mapping[str, GatewayPortsDiff], snapshot: AppStateSnapshot
     ) -> set[str]:
         """Return the components whose instances have an outdated gateway address for a dependency."""
         moved = {(e.from_, e.to) for each in port_diffs.values() for e in revision.edges if e.to in each.moved}
@@ -297,17 +304,19 @@ class PlanningActivities:
         specs = [await self._store.instances.get_spec(i.name) for i in snapshot.actual if i.component in dependents]
         return {s.component for s in specs if s and any((s.component, name) in moved for name in s.gateway_hosts)}
 
-    async def _reserve(self, reservations: list[Lease], snapshot: AppSnapshot) -> None:
+    async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
         limits = {
             provider_id: state.capacity.total.minus(state.capacity.used.minus(state.managed_usage))
             for provider_id, state in snapshot.states.items()
         }
         if reservations:
             await self._store.ledger.reserve(reservations, limits)
-            fault_injection.crash_if_armed("capacity.reserved")
+            fault_injection.crash_if_fault_armed("capacity.reserved")
 
 
-def _retryable_in_rollback(prepare: PrepareInput, snapshot: AppSnapshot, error: InsufficientCapacity) -> IarnetError:
+def _retryable_in_rollback(
+    prepare: PrepareChangeInput, snapshot: AppStateSnapshot, error: InsufficientCapacity
+) -> IarnetError:
     """Make a rollback's capacity error retryable while the current provider may be restarting."""
     unreachable = sorted(snapshot.unreachable - {*prepare.request.avoid_providers})
     if not (prepare.compensation and unreachable):
@@ -316,7 +325,7 @@ def _retryable_in_rollback(prepare: PrepareInput, snapshot: AppSnapshot, error: 
     return ProviderUnavailable(error.message, where=", ".join(unreachable), component=error.component, hint=hint)
 
 
-def _assign_task_queues(plan: Plan, snapshot: AppSnapshot, node: str) -> Plan:
+def _assign_task_queues(plan: Plan, snapshot: AppStateSnapshot, node: str) -> Plan:
     """Assign each operation the task queue of the node that can execute it."""
 
     def queue(operation: Operation) -> str:
@@ -352,11 +361,11 @@ def _check_name_conflicts(desired: Sequence[DesiredInstance], same_name: Sequenc
 
 
 def _irreversible_effects(
-    prepare: PrepareInput, operations: Sequence[Operation], snapshot: AppSnapshot
+    prepare: PrepareChangeInput, operations: Sequence[Operation], snapshot: AppStateSnapshot
 ) -> tuple[IrreversibleEffect, ...]:
     """Return the effects that a rollback could not revert or, for a rollback plan, what it leaves behind."""
     if prepare.compensation:
-        return find_stranded_instances(snapshot.actual, snapshot.unreachable)
+        return find_unremovable_instances(snapshot.actual, snapshot.unreachable)
     return find_irreversible_effects(
         operations, snapshot.actual, {c.name for c in snapshot.previous.components} if snapshot.previous else ()
     )

@@ -127,7 +127,7 @@ class ReconcileActivities:
         """
         provider = self._providers.get(request.provider_id)
         before = await self._apps()
-        resources = await provider.list_managed(self._owner)
+        resources = await provider.list_managed_objects(self._owner)
         return _PassState(
             provider, request, await self._read_store(request.provider_id, before), {b.id: b for b in resources}
         )
@@ -181,7 +181,7 @@ class ReconcileActivities:
         if {state.info.id for state in await self._store.providers.list_states()} - {p.info.id for p in local}:
             return None
         try:
-            found = [await provider.list_managed(self._owner) for provider in local]
+            found = [await provider.list_managed_objects(self._owner) for provider in local]
         except IarnetError:
             return None
         return {b.app for resources in found for b in resources if b.kind == "volume"}
@@ -208,7 +208,7 @@ class ReconcileActivities:
         match finding.action:
             case "remove":
                 resource = state.resources[finding.id]
-                await state.provider.remove_managed(resource, await self._fencing_epoch(state, finding.app))
+                await state.provider.remove_managed_object(resource, await self._fencing_epoch(state, finding.app))
             case "adopt" | "admit":
                 return await self._adopt(state, finding)
             case "forget":
@@ -245,7 +245,7 @@ class ReconcileActivities:
         if finding.action == "admit":
             if spec.health and not (probed := await state.provider.probe(instance.name, spec.health)).ready:
                 return "left", f"instance is not ready: {probed.detail}"
-            await self._gateways.get(state.request.provider_id).admit(instance)
+            await self._gateways.get(state.request.provider_id).admit_endpoint(instance)
         return "done", ""
 
     async def _delete_record(self, state: _PassState, finding: DriftFinding) -> None:
@@ -256,7 +256,7 @@ class ReconcileActivities:
                 await self._store.instances.delete(finding.name, provider_id)
                 await self._store.ledger.release(leases)
             case "endpoint":
-                await self._gateways.get(provider_id).drain(finding.name, 0.0)
+                await self._gateways.get(provider_id).drain_endpoint(finding.name, 0.0)
                 await self._store.traffic.delete_endpoint(finding.name)
             case "lease":
                 await self._store.ledger.release([finding.name])
@@ -296,6 +296,6 @@ class ReconcileActivities:
         )
 
 
-def has_deferred_findings(findings: Iterable[DriftFinding]) -> bool:
+def has_deferred_drift_findings(findings: Iterable[DriftFinding]) -> bool:
     """Return whether any finding was deferred to a change or a health watch and needs another pass."""
     return any(finding.action == "wait" or finding.outcome == "left" for finding in findings)

@@ -4,7 +4,7 @@ from temporalio import activity
 
 from activities.errors import may_be_last_attempt
 from activities.heartbeat import auto_heartbeat
-from iarnet.builds.base import Builder
+from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.app import App
 from iarnet.models.source import GitSource
@@ -19,7 +19,7 @@ class SourceActivities:
     """Activities that manage the Git sources on a node."""
 
     def __init__(
-        self, store: Store, sources: SourceStore, secrets: SecretStore, builder: Builder, clock: Clock
+        self, store: Store, sources: SourceStore, secrets: SecretStore, builder: ImageBuilder, clock: Clock
     ) -> None:
         self._store = store
         self._sources = sources
@@ -44,7 +44,7 @@ class SourceActivities:
                 if request.git and git == app.git and may_be_last_attempt(error):
                     await self._discard(app)
                 raise
-            fault_injection.crash_if_armed("source.fetched")
+            fault_injection.crash_if_fault_armed("source.fetched")
             if git != app.git:
                 await apps.set_git(request.app, git)
             await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
@@ -54,16 +54,16 @@ class SourceActivities:
     async def _discard(self, app: App) -> None:
         """Delete an application that was created only for this import, unless it has been used since."""
         if await self._store.apps.discard(app, activity.info().workflow_run_id or ""):
-            await self._sources.delete(app.name)
+            await self._sources.delete_app_sources(app.name)
 
     @activity.defn
     async def delete_source(self, request: ChangeRequest) -> None:
         """Delete an application's source and images and, unless its data is kept, its generated secrets."""
         async with auto_heartbeat():
-            await self._sources.delete(request.app)
-            fault_injection.crash_if_armed("sources.deleted")
+            await self._sources.delete_app_sources(request.app)
+            fault_injection.crash_if_fault_armed("sources.deleted")
             await self._builder.remove_images(request.app)
-            fault_injection.crash_if_armed("images.deleted")
+            fault_injection.crash_if_fault_armed("images.deleted")
             if not request.keep_data:
                 await self._secrets.delete(app_secret_prefix(request.app))
 

@@ -18,9 +18,9 @@ from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.app import App, AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
-from iarnet.models.watch_state import HealthWatchState, WatchHold
+from iarnet.models.watch_state import AutoRestartHold, HealthWatchState
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.monitoring.base import EXPECTED_RESTART_EVENTS, ExpectEvents
+from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
 from iarnet.providers.base import Provider, Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -103,7 +103,7 @@ class WatchActivities:
                 if await _is_healthy(target, instance, provider, spec):
                     # An earlier attempt may have restarted it and crashed before these steps.
                     await self._store.instances.record(instance)
-                    await self._gateways.get(target.provider_id).admit(instance)
+                    await self._gateways.get(target.provider_id).admit_endpoint(instance)
                     return RestartResult(outcome="ignored")
                 await self._restart(provider, spec)
             except NotFound:
@@ -127,15 +127,15 @@ class WatchActivities:
     async def _restart(self, provider: Provider, spec: InstanceSpec) -> None:
         """Restart the instance, and route no traffic to it until it is healthy again."""
         gateway = self._gateways.get(provider.info.id)
-        await gateway.suspend(spec.name)
-        fault_injection.crash_if_armed("instance.suspended")
+        await gateway.suspend_endpoint(spec.name)
+        fault_injection.crash_if_fault_armed("instance.suspended")
         # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
         async with self._monitors.expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
             started = await provider.restart(spec.name)
-        fault_injection.crash_if_armed("instance.restarted")
+        fault_injection.crash_if_fault_armed("instance.restarted")
         instance = await wait_for_instance(provider, spec, "healthy", started)
         await self._store.instances.record(instance)
-        await gateway.admit(instance)
+        await gateway.admit_endpoint(instance)
 
     @activity.defn
     async def mark_degraded(self, target: RestartInput) -> None:
@@ -210,7 +210,7 @@ class WatchActivities:
         return description.status == WorkflowExecutionStatus.RUNNING
 
     @activity.defn
-    async def ensure_watch(self, app: str, hold: WatchHold | None = None) -> None:
+    async def ensure_watch(self, app: str, hold: AutoRestartHold | None = None) -> None:
         """Start the `watch.{app}` workflow unless it is running, and signal `hold` to it if given."""
         signal_args: dict[str, Any] = {"start_signal": "hold", "start_signal_args": [hold]} if hold else {}
         await self._client.start_workflow(
@@ -225,7 +225,7 @@ class WatchActivities:
         )
 
     @activity.defn
-    async def signal_health_watch(self, app: str, hold: WatchHold | None = None) -> None:
+    async def signal_health_watch(self, app: str, hold: AutoRestartHold | None = None) -> None:
         """Signal `hold` to the health watch, or `end` if `hold` is None. A missing watch is ignored."""
         watch = self._client.get_workflow_handle(f"watch.{app}")
         try:

@@ -14,7 +14,7 @@ from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.openapi import swagger_ui
-from api.openapi.schema import tighten_openapi
+from api.openapi.schema import tighten_openapi_schema
 from api.routes import (
     app_analysis,
     apps,
@@ -135,5 +135,5 @@ def _build_openapi(app: FastAPI) -> dict[str, Any]:
         parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
         schema["security"] = [{"token": []}]
         schema["paths"]["/api/health"]["get"]["security"] = []
-        app.openapi_schema = tighten_openapi(schema)
+        app.openapi_schema = tighten_openapi_schema(schema)
     return app.openapi_schema

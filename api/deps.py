@@ -8,7 +8,7 @@ from starlette.requests import HTTPConnection
 
 from api.context import ApiContext
 from api.runs.starter import WorkflowStarter
-from api.runs.status import RunMonitor
+from api.runs.status import WorkflowRunMonitor
 
 
 async def get_api_context(connection: HTTPConnection) -> ApiContext:
@@ -32,9 +32,9 @@ async def get_workflow_starter(context: ContextDep) -> WorkflowStarter:
     )
 
 
-async def get_run_monitor(context: ContextDep) -> RunMonitor:
+async def get_run_monitor(context: ContextDep) -> WorkflowRunMonitor:
     """Return a monitor for workflow runs."""
-    return RunMonitor(client=context.temporal, store=context.store)
+    return WorkflowRunMonitor(client=context.temporal, store=context.store)
 
 
 async def hold_write_lock(request: Request) -> AsyncIterator[None]:
@@ -44,5 +44,5 @@ async def hold_write_lock(request: Request) -> AsyncIterator[None]:
 
 
 StarterDep = Annotated[WorkflowStarter, Depends(get_workflow_starter)]
-RunsDep = Annotated[RunMonitor, Depends(get_run_monitor)]
+RunsDep = Annotated[WorkflowRunMonitor, Depends(get_run_monitor)]
 WriteLockDep = Annotated[None, Depends(hold_write_lock, scope="function")]

@@ -121,7 +121,7 @@ def problem_response(error: IarnetError, headers: dict[str, str] | None = None) 
     return JSONResponse(content, problem.status, media_type="application/problem+json", headers=all_headers)
 
 
-def log_incident(error: BaseException) -> Incident:
+def log_internal_error(error: BaseException) -> Incident:
     """Log an unexpected error and return an `Incident` that reveals only its ID.
 
     The traceback is logged without local variables, which may hold secrets.
@@ -150,7 +150,7 @@ def to_iarnet_error(error: BaseException) -> IarnetError:
         return NodeUnreachable("The run timed out.", hint="Inspect it in the Temporal web UI, then retry.")
     if isinstance(error, ApplicationError):
         return error_from_details({"code": error.type, "message": error.message})
-    return log_incident(error)
+    return log_internal_error(error)
 
 
 def install_error_handlers(app: FastAPI) -> None:
@@ -204,7 +204,7 @@ async def _handle_http_error(request: Request, error: Exception) -> JSONResponse
         return problem_response(not_allowed, {"Allow": ", ".join(_allowed_methods(request))})
     if error.status_code == 413:
         return problem_response(PayloadTooLarge(str(error.detail), hint="Send a smaller request body."))
-    return problem_response(InvalidInput(str(error.detail)) if error.status_code < 500 else log_incident(error))
+    return problem_response(InvalidInput(str(error.detail)) if error.status_code < 500 else log_internal_error(error))
 
 
 def _allowed_methods(request: Request) -> list[str]:
@@ -226,7 +226,7 @@ def _from_rpc_error(error: RPCError) -> IarnetError:
     if "search attribute" in error.message.lower():
         hint = "Register the IarnetApp, IarnetCause and IarnetNode search attributes (type Keyword) in the namespace."
         return PrerequisiteMissing(f"Temporal rejected the request: {error.message}", where="temporal", hint=hint)
-    return log_incident(error)
+    return log_internal_error(error)
 
 
 def _temporal_unreachable(message: str) -> PrerequisiteMissing:

@@ -66,7 +66,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as on Ctrl-C
     # Some benchmarks run a node in this process, so set it up as a node would.
     gc_tuning.freeze_and_enable_gc()
-    log_forwarding.forward_core_logs()
+    log_forwarding.forward_temporal_core_logs()
     print(asyncio.run(run_benchmarks(args.benchmarks or list(BENCHMARKS), Options(args.scale))))
 
 

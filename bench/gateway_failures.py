@@ -105,7 +105,7 @@ async def _kill_instance(
         died = time.time_ns()
         watcher = asyncio.create_task(_watch_ejection(http, _ADDRESSES[0], died))
         if notify_gateway:
-            await fixture.gateway.suspend(_ADDRESSES[0])
+            await fixture.gateway.suspend_endpoint(_ADDRESSES[0])
         report = await load
         out_ms, tried_ms = await watcher
     failed = [e for e in read_request_log(log, report.responses) if not e.backend]

@@ -55,7 +55,7 @@ class GatewayFixture:
 
     async def admit(self, *addresses: str, revision: int = 1) -> None:
         for address in addresses:
-            await self.gateway.admit(make_instance(address, revision))
+            await self.gateway.admit_endpoint(make_instance(address, revision))
 
 
 @asynccontextmanager

@@ -37,8 +37,13 @@ from bench.report import BenchmarkResult, format_table
 from iarnet.analysis.engine import analyze
 from iarnet.builds.build_log import BuildLog
 from iarnet.builds.buildkit import run_build
-from iarnet.builds.context import CONTEXT_DOCKERFILE, copy_source_exceptions, parse_dockerignore, write_build_context
-from iarnet.builds.dockerfile_compat import adapt_dockerfile
+from iarnet.builds.context import (
+    CONTEXT_DOCKERFILE,
+    dockerignore_exceptions_for_copy,
+    parse_dockerignore,
+    write_build_context,
+)
+from iarnet.builds.dockerfile_compat import adapt_dockerfile_for_engine
 from iarnet.errors import IarnetError
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
@@ -152,7 +157,7 @@ def _skip_reason(analysis: Analysis, component: Component, local_images: frozens
 def _base_image_substitutes(component: Component, local_images: frozenset[str]) -> dict[str, str]:
     """Map each base image of the Dockerfile to its local substitute, or to "" if there is none."""
     dockerfile = component.build.dockerfile_inline if component.build else None
-    bases = adapt_dockerfile(dockerfile or "", where=component.name, args={}, base_images={}).bases
+    bases = adapt_dockerfile_for_engine(dockerfile or "", where=component.name, args={}, base_images={}).bases
     return {base: base if base in local_images else _closest_image(base, local_images) for base in bases}
 
 
@@ -176,7 +181,7 @@ def _build_and_probe(engine: _Engine, name: str, root: Path, component: Componen
     assert component.build
     tag = f"iarnet-bench-building:{secrets.token_hex(6)}"
     try:
-        dockerfile = adapt_dockerfile(
+        dockerfile = adapt_dockerfile_for_engine(
             component.build.dockerfile_inline or "",
             where=name,
             args={},
@@ -207,7 +212,7 @@ def _build_image(engine: _Engine, directory: Path, dockerfile: str, tag: str) ->
             tar.add(path, str(path.relative_to(directory)), recursive=False, filter=_normalize_like_git)
     archive.seek(0)
     patterns = parse_dockerignore(ignore.read_text() if ignore.is_file() else "")
-    patterns += copy_source_exceptions(dockerfile) if patterns else []
+    patterns += dockerignore_exceptions_for_copy(dockerfile) if patterns else []
     write_build_context(archive, content, dockerfile=dockerfile, ignore=patterns, extra={}, mtime=time.time())
     content.seek(0)
     output = BuildLog(lambda line: None, redact=str)

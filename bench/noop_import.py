@@ -16,11 +16,11 @@ from bench.options import Options
 from bench.report import BenchmarkResult, format_latencies
 from iarnet.analysis.engine import analyze
 from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
 from iarnet.sources.git import GitSourceStore
-from iarnet.sources.process import run_process
+from iarnet.sources.subprocess_runner import run_process
 from iarnet.store.factory import open_store
 from tests.e2e.repository import example
 
@@ -57,7 +57,7 @@ async def _activities(directory: Path, url: str) -> AsyncIterator[tuple[SourceAc
         await store.apps.create(APP, GitSource(url=url))
         sources = GitSourceStore(directory / "workspaces", allow_file=True)
         yield (
-            SourceActivities(store, sources, make_secret_store(), UnavailableBuilder(), clock),
+            SourceActivities(store, sources, make_secret_store(), UnavailableImageBuilder(), clock),
             AnalysisActivities(store, BuiltInAnalyzer(sources, analyze)),
         )
     finally:

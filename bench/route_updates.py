@@ -91,7 +91,7 @@ async def _apply_updates(fixture: GatewayFixture, count: int, period_s: float) -
             await _route_to_revision(fixture, revision)
             yield TrafficUpdate(kind, started_at, time.time_ns(), removed=removed)
         elif kind == "suspend":
-            await fixture.gateway.suspend(address)
+            await fixture.gateway.suspend_endpoint(address)
             yield TrafficUpdate(kind, started_at, time.time_ns(), removed=(address,))
         else:
             await fixture.admit(address, revision=revision)

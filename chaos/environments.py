@@ -12,7 +12,7 @@ import docker
 from chaos import memory_provider, process_faults
 from chaos.node import PROVIDER_SOCKET_VARIABLE, run_node
 from chaos.process_faults import Fault
-from iarnet.providers.docker.spec import APP_LABEL, COMPONENT_LABEL, NAME_LABEL, OWNER_LABEL
+from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL, NAME_LABEL, OWNER_LABEL
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
 from tests.e2e.harness import NodeProcess

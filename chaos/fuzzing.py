@@ -14,8 +14,8 @@ import atheris
 
 with atheris.instrument_imports(include=["iarnet.analysis"], enable_loader_override=False):
     from iarnet.analysis.engine import analyze
+    from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
     from iarnet.analysis.json_output import analysis_to_json
-    from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.errors import IarnetError
 from tests.unit.analysis.ecosystems.test_catalog import PROJECTS
 from tests.unit.analysis.ecosystems.test_generated_dockerfiles import BUILD_SAMPLES
@@ -39,7 +39,7 @@ def main() -> None:
 
 def _test_one_input(data: bytes) -> None:
     try:
-        analysis_to_json(analyze(MemoryTree(_decode_files(data))))
+        analysis_to_json(analyze(InMemorySourceTree(_decode_files(data))))
     except IarnetError as error:
         if not error.message:
             raise AssertionError("the error has no message") from error

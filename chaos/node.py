@@ -13,7 +13,7 @@ from iarnet.config.settings import Settings, load_settings
 from iarnet.observability import logging
 from iarnet.providers.base import Provider
 from workers import node
-from workers.process import data_directory, mode, roles
+from workers.process import data_directory, node_mode, roles
 from workers.process.roles import ProcessRole
 
 PROVIDER_SOCKET_VARIABLE = "IARNET_TEST_PROVIDER_SOCKET"
@@ -30,8 +30,8 @@ def connect_memory_provider(settings: Settings) -> Provider:
 def run_node(role: ProcessRole = "node", provider: Callable[[Settings], Provider] = connect_memory_provider) -> None:
     """Run the process until SIGTERM. Print `READY_MESSAGE` once it has started."""
     environ = dict(os.environ)
-    settings = roles.apply_role(
-        mode.resolve_mode(load_settings(None, environ, {}, cwd=Path.cwd()).settings, environ), role
+    settings = roles.apply_process_role(
+        node_mode.resolve_node_mode(load_settings(None, environ, {}, cwd=Path.cwd()).settings, environ), role
     )
     logging.configure_logging(settings.logging)
     if CLOCK_OFFSET_VARIABLE in environ:

@@ -10,7 +10,7 @@ from typing import Any
 
 import httpx
 
-from iarnet.planning.batches import MIN_BATCH_SIZE
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.e2e.harness import NodeProcess
 
 COMPONENTS = ("front", "back")

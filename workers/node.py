@@ -23,7 +23,7 @@ from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
 from activities.instances import InstanceActivities
-from activities.node_selection import NodeSelectionActivities, shared_store_selector, single_node_selector
+from activities.node_selection import NodeSelectionActivities, multi_node_selector, single_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
@@ -34,11 +34,11 @@ from api.context import ApiContext
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.lazy import LazyBuilder
+from iarnet.builds.lazy_builder import LazyImageBuilder
 from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
-from iarnet.gateway.refresh_loop import run_refresh_loop
+from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.models.resources import Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -52,17 +52,17 @@ from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
 from workers import pools
 from workers.pools import ActivityGroups
-from workers.process import data_directory, mode, roles
+from workers.process import data_directory, node_mode, roles
+from workers.process.api_server import format_docs_url, run_api_server
 from workers.process.grpc_server import run_grpc_server
-from workers.process.http_server import format_docs_url, run_http_server
 from workers.process.roles import ProcessRole
+from workers.recovery.missing_workflows import is_workflow_running, start_missing_workflows
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
-from workers.recovery.startup_sweep import is_workflow_running, start_missing_workflows
 from workers.temporal import client, log_forwarding, replay, versioning
-from workers.temporal.unpin import run_unpin_loop
+from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
+from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.gateways import NodeGateways, open_node_gateways
-from workers.wiring.issuers import CertificateIssuers
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
@@ -94,7 +94,7 @@ class NodeAdapters:
     secrets: EncryptedSecretStore
     sources: GitSourceStore
     providers: ProviderRegistry
-    builder: LazyBuilder
+    builder: LazyImageBuilder
     gateways: NodeGateways
     remote_gateways: RemoteGateways
     issuers: CertificateIssuers
@@ -103,8 +103,8 @@ class NodeAdapters:
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
     """Run `iarnet up`, `iarnet api` or `iarnet worker` until SIGTERM or SIGINT."""
-    settings = roles.apply_role(mode.resolve_mode(loaded.settings, environ), role)
-    fault_injection.enable_faults(environ.get("IARNET_FAULTS", ""))
+    settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environ), role)
+    fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
     with data_directory.lock_data_directory(settings.data_dir):
         asyncio.run(_run_until_signal(settings, role))
 
@@ -137,7 +137,7 @@ async def run_node(
         url = ""
         if role != "worker":
             services = _create_api_context(settings, adapters, supervisor, connected, token)
-            url = await stack.enter_async_context(run_http_server(settings, services))
+            url = await stack.enter_async_context(run_api_server(settings, services))
             settings.address_file.write_text(url)
             stack.callback(settings.address_file.unlink, missing_ok=True)
             await stack.enter_async_context(
@@ -197,10 +197,12 @@ async def _start_workers(
     pool = pools.create_workers(client, settings.node_name, activities, adapters.secrets, build)
     await stack.enter_async_context(pools.run_workers(pool))
     if build:
-        await versioning.set_current_version(client, build)
-        stack.callback(asyncio.create_task(run_unpin_loop(client)).cancel)
+        await versioning.set_current_worker_version(client, build)
+        stack.callback(asyncio.create_task(run_version_unpin_loop(client)).cancel)
     if settings.shares_store and settings.gateway.enabled:
-        stack.callback(asyncio.create_task(run_refresh_loop(_create_composite_gateway(settings, adapters))).cancel)
+        stack.callback(
+            asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel
+        )
     return await _recover(adapters.store, watch_activities, client, recovery)
 
 
@@ -223,7 +225,7 @@ def utc_now() -> datetime:
 
 async def _run_until_signal(settings: Settings, role: ProcessRole) -> None:
     logging.configure_logging(settings.logging)
-    log_forwarding.forward_core_logs()
+    log_forwarding.forward_temporal_core_logs()
     stop_requested = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
@@ -254,7 +256,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         docker=DockerOptions(
             network_pool=settings.docker.network_pool,
             publish_address=settings.docker.publish_address,
-            local_id=mode.get_local_provider_id(settings),
+            local_id=node_mode.get_local_provider_id(settings),
             gateway=settings.gateway.enabled,
             gateway_image=get_gateway_image(settings),
         ),
@@ -267,7 +269,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     )
     monitors = ProviderMonitorRegistry(partial(_create_monitor, settings, store, owner, node_gateways))
     stack.push_async_callback(monitors.aclose)
-    builder = LazyBuilder(partial(_create_builder, settings, sources, secrets))
+    builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
     return NodeAdapters(
         owner, store, secrets, sources, providers, builder, node_gateways, remote_gateways, issuers, monitors
@@ -277,7 +279,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
 def _create_provider_supervisor(
     settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole
 ) -> ProviderSupervisor:
-    can_own_providers = role != "api" and mode.can_own_providers(settings)
+    can_own_providers = role != "api" and node_mode.can_own_providers(settings)
     if role != "api" and not can_own_providers:
         log.info("registered providers are left to other nodes", hint="Set node_name to attach them to this node.")
     return ProviderSupervisor(
@@ -288,7 +290,7 @@ def _create_provider_supervisor(
         builder=adapters.builder,
         remote_gateways=adapters.remote_gateways,
         client=client,
-        local_provider_id=mode.get_local_provider_id(settings),
+        local_provider_id=node_mode.get_local_provider_id(settings),
         docker_urls=_docker_urls(settings),
         shares_store=settings.shares_store,
         can_own_providers=can_own_providers,
@@ -298,7 +300,7 @@ def _create_provider_supervisor(
 
 def _docker_urls(settings: Settings) -> tuple[str, ...]:
     """Return the URLs at which to look for the local Docker engine."""
-    if not mode.uses_local_docker(settings):
+    if not node_mode.uses_local_docker(settings):
         log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
         return ()
     return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())
@@ -353,9 +355,7 @@ def _create_activities(
     )
     build_activities = BuildActivities(store, adapters.builder)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
-    node_selector = (
-        shared_store_selector(node, store, utc_now) if settings.shares_store else single_node_selector(node)
-    )
+    node_selector = multi_node_selector(node, store, utc_now) if settings.shares_store else single_node_selector(node)
     gateway = _create_composite_gateway(settings, adapters)
     record_activities = DeploymentRecordActivities(
         store, node_selector, "localhost", utc_now, notify_domain_removed, gateway
@@ -414,7 +414,7 @@ def _create_activities(
 
 
 def _create_composite_gateway(settings: Settings, adapters: NodeAdapters) -> CompositeGateway:
-    return CompositeGateway(adapters.gateways.all, adapters.store.traffic, mode.get_local_provider_id(settings))
+    return CompositeGateway(adapters.gateways.all, adapters.store.traffic, node_mode.get_local_provider_id(settings))
 
 
 def _create_project_resolver(settings: Settings, adapters: NodeAdapters) -> ProjectPathResolver:

@@ -14,12 +14,12 @@ from temporalio.client import Client
 from temporalio.worker import Worker
 
 from activities.errors import ActivityFailureInterceptor
-from activities.options import SHARED_TASK_QUEUE, build_task_queue, node_task_queue, watch_task_queue
+from activities.options import SHARED_TASK_QUEUE, build_task_queue, node_task_queue, provider_watch_task_queue
 from iarnet.secrets.base import SecretStore
 from workers.temporal import versioning
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor
-from workflows.unknown_type import UnknownWorkflow
+from workflows.unknown_workflow import UnknownWorkflow
 
 _STICKY_TIMEOUT_S = 1.0
 # An interrupted activity is retried after the restart, so a clean shutdown need not wait for it.
@@ -75,7 +75,7 @@ def create_workers(
         ),
         Worker(
             client,
-            task_queue=watch_task_queue(node),
+            task_queue=provider_watch_task_queue(node),
             activities=[*activities.watches],
             max_concurrent_activities=200,
             **versioning.unversioned_worker_options(),

@@ -9,7 +9,7 @@ from temporalio import workflow
 from temporalio.exceptions import ActivityError, ApplicationError, is_cancelled_exception
 
 from activities.certificates import CertificateActivities
-from activities.errors import to_failure
+from activities.errors import to_deployment_failure
 from activities.node_selection import NodeSelectionActivities
 from activities.options import (
     ISSUE_CERTIFICATE_OPTIONS,
@@ -22,7 +22,7 @@ from iarnet.models.activity_io import CertificateStatus, DomainProblem, IssueCer
 from iarnet.models.domains import CertificateKind
 from iarnet.models.watch_state import CertificateWatchState
 from workflows.runtime.activity_calls import execute_on_node
-from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.interceptor import single_input_workflow_init
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
@@ -42,7 +42,7 @@ class CertificateWatch:
     A failure is recorded on the domain and retried with exponential backoff, or immediately when the domain changes.
     """
 
-    @single_input_init
+    @single_input_workflow_init
     def __init__(self, state: CertificateWatchState) -> None:
         self._state = state
         self._problem = ""
@@ -139,7 +139,7 @@ class CertificateWatch:
         except (ActivityError, ApplicationError) as error:
             if is_cancelled_exception(error):
                 raise
-            failure = to_failure(error)
+            failure = to_deployment_failure(error)
             return IssueCertificateResult(problem=f"{failure.message.removesuffix('.')}. {failure.hint}".strip())
 
     async def _set_problem(self, problem: str) -> None:

@@ -13,15 +13,15 @@ from functools import partial
 from temporalio import workflow
 from temporalio.exceptions import FailureError, is_cancelled_exception
 
-from activities.errors import to_application_error, to_failure
+from activities.errors import to_application_error, to_deployment_failure
 from activities.options import LOOKUP_OPTIONS, RESTART_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, node_task_queue
 from activities.watches import WatchActivities
 from iarnet.errors import InstanceFailed
 from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.watch_state import HealthWatchState, RestartHistory, WatchHold
+from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
-from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.interceptor import single_input_workflow_init
 from workflows.runtime.restart_budget import RestartBudgets
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
@@ -39,7 +39,7 @@ _HOLD_CHECK_TASK = "guard.holds"
 class HealthWatch:
     """Workflow that restarts an application's failed instances, and starts a change if that is not enough."""
 
-    @single_input_init
+    @single_input_workflow_init
     def __init__(self, state: HealthWatchState) -> None:
         self._app = state.app
         self._load_state(state)
@@ -53,7 +53,7 @@ class HealthWatch:
         self._backing_off: set[str] = set()
 
     def _load_state(self, state: HealthWatchState) -> None:
-        self._holds: dict[str, WatchHold] = {hold.run_id: hold for hold in state.holds}
+        self._holds: dict[str, AutoRestartHold] = {hold.run_id: hold for hold in state.holds}
         self._budgets = RestartBudgets(state.restarts)
         # Latest event per instance. More may arrive while it is being restarted or held.
         self._pending: dict[str, ProviderEvent] = {e.instance.name: e for e in state.pending}
@@ -86,7 +86,7 @@ class HealthWatch:
             self._pending_change = ChangeRequest(app=self._app, cause="heal", fetch=False)
 
     @workflow.signal
-    def hold(self, hold: WatchHold) -> None:
+    def hold(self, hold: AutoRestartHold) -> None:
         """Acquire or release a change's hold on components. Held components are not restarted."""
         if not hold.release:
             if self._ended and not self._resumed:
@@ -315,7 +315,7 @@ class HealthWatch:
         except FailureError as error:
             if is_cancelled_exception(error):
                 raise
-            return RestartResult(outcome="failed", detail=to_failure(error).message)
+            return RestartResult(outcome="failed", detail=to_deployment_failure(error).message)
 
     async def _provider_queue(self, provider_id: str) -> str:
         home = await workflow.execute_local_activity_method(
@@ -361,7 +361,7 @@ class HealthWatch:
                         app=self._app, cause="recover", fetch=False
                     )
 
-    async def _is_change_running(self, hold: WatchHold) -> bool:
+    async def _is_change_running(self, hold: AutoRestartHold) -> bool:
         return await workflow.execute_activity_method(
             WatchActivities.is_change_running,
             args=[self._app, hold.run_id],
@@ -413,4 +413,4 @@ def _restart_input(app: str, event: ProviderEvent) -> RestartInput:
 
 
 def _log_failure(name: str, error: FailureError) -> None:
-    workflow.logger.warning("%s: %s", name, to_failure(error).message)
+    workflow.logger.warning("%s: %s", name, to_deployment_failure(error).message)

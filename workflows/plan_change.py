@@ -13,7 +13,7 @@ from activities.options import (
 )
 from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
-from iarnet.models.activity_io import PrepareInput
+from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest
@@ -38,7 +38,7 @@ class PlanChange:
         plan = await execute_on_node(
             node_task_queue(node),
             PlanningActivities.prepare_change,
-            PrepareInput(
+            PrepareChangeInput(
                 deployment=_placeholder_deployment(request, node), request=request, commit=commit, dry_run=True
             ),
             summary="plan and place",

@@ -3,11 +3,11 @@
 from temporalio import workflow
 from temporalio.exceptions import ApplicationError
 
-from activities.options import FOLLOW_PROVIDER_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, watch_task_queue
+from activities.options import FOLLOW_PROVIDER_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, provider_watch_task_queue
 from activities.watches import WatchActivities
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
 from iarnet.models.watch_state import ProviderWatchState
-from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.interceptor import single_input_workflow_init
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
@@ -16,7 +16,7 @@ from workflows.runtime.workflow_id import require_workflow_id
 class ProviderWatch:
     """Workflow that forwards a provider monitor's event batches to the affected applications' health watches."""
 
-    @single_input_init
+    @single_input_workflow_init
     def __init__(self, state: ProviderWatchState) -> None:
         self._state = state
         self._latest_cursor = state.cursor
@@ -33,7 +33,7 @@ class ProviderWatch:
         follower = workflow.start_activity_method(
             WatchActivities.follow_provider,
             FollowProviderInput(provider_id=state.provider_id, session=workflow.info().run_id, cursor=state.cursor),
-            task_queue=watch_task_queue(state.home),
+            task_queue=provider_watch_task_queue(state.home),
             summary=f"follow {state.provider_id}",
             **FOLLOW_PROVIDER_OPTIONS,
         )

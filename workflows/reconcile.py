@@ -5,7 +5,7 @@ from datetime import timedelta
 from temporalio import workflow
 
 from activities.options import RECONCILE_OPTIONS, node_task_queue
-from activities.reconcile import ReconcileActivities, has_deferred_findings
+from activities.reconcile import ReconcileActivities, has_deferred_drift_findings
 from activities.watches import WatchActivities
 from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcileRequest
 from workflows.runtime.activity_calls import execute_on_node
@@ -29,7 +29,7 @@ class Reconcile:
         set_search_attributes(node=home)
         report = await self._run_pass(request, home)
         resolved: list[DriftFinding] = []
-        while request.max_passes > 1 and not request.dry_run and has_deferred_findings(report.findings):
+        while request.max_passes > 1 and not request.dry_run and has_deferred_drift_findings(report.findings):
             resolved += [finding for finding in report.findings if finding.outcome == "done"]
             await workflow.sleep(_PASS_INTERVAL_S)
             request = request.model_copy(update={"max_passes": request.max_passes - 1})

@@ -5,14 +5,14 @@ from temporalio import workflow
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult
 from workflows.change.saga import ChangeSaga
-from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.interceptor import single_input_workflow_init
 
 
 @workflow.defn
 class StopApp:
     """Workflow that removes all instances of an application, dependents first, and keeps its volumes."""
 
-    @single_input_init
+    @single_input_workflow_init
     def __init__(self, request: ChangeRequest) -> None:
         self._change = ChangeSaga("stop", request)
 

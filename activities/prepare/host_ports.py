@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component
 from iarnet.models.lease import HostPort
-from iarnet.planning.desired import published_ports
+from iarnet.planning.desired_state import published_ports
 from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
@@ -49,7 +49,7 @@ class HostPortAllocator:
                 port = await self._allocate_one(
                     app, key, transport, publish, wanted, provider, bound_by_app, claims, dry_run, released_keys
                 )
-                fault_injection.crash_if_armed("port.claimed")
+                fault_injection.crash_if_fault_armed("port.claimed")
                 claims[port, transport] = (app, key)
                 chosen[key] = port
                 if publish == "prefer" and wanted and port != wanted:

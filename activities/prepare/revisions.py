@@ -4,17 +4,17 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
-from iarnet.models.activity_io import PrepareInput
+from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppOverrides, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.desired import qualify_component, validate_component, with_build_args
-from iarnet.planning.graph import dependency_closure, topological_order
+from iarnet.planning.dependency_graph import dependency_closure, topological_order
+from iarnet.planning.desired_state import scope_component_to_app, validate_component, with_build_args
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
-from iarnet.planning.volumes import preserve_volume_owners
+from iarnet.planning.volume_ownership import preserve_volume_owners
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import SourceStore, SourceTree
@@ -59,7 +59,7 @@ class RevisionResolver:
         self._override_analysis = override_analysis
         self._clock = clock
 
-    async def resolve_target(self, prepare: PrepareInput) -> TargetRevision:
+    async def resolve_target(self, prepare: PrepareChangeInput) -> TargetRevision:
         """Return the revision to deploy. Unless this is a dry run, store it and create its generated secrets."""
         request = prepare.request
         app = await self._store.apps.get(request.app)
@@ -103,7 +103,7 @@ class RevisionResolver:
         return await self._load(app, app.revision) if app.revision else await self._latest_stored(app.name)
 
     async def _build_requested(
-        self, app: App, prepare: PrepareInput, overrides: AppOverrides, running: Revision | None
+        self, app: App, prepare: PrepareChangeInput, overrides: AppOverrides, running: Revision | None
     ) -> Revision:
         request = prepare.request
         if request.revision is not None:
@@ -146,11 +146,11 @@ class RevisionResolver:
         if not dry_run:
             if not same:
                 await self._store.revisions.save(revision)
-            fault_injection.crash_if_armed("revision.saved")
+            fault_injection.crash_if_fault_armed("revision.saved")
             await self._ensure_secrets(revision)
         return revision
 
-    async def _save_overrides(self, app: App, overrides: AppOverrides, prepare: PrepareInput) -> None:
+    async def _save_overrides(self, app: App, overrides: AppOverrides, prepare: PrepareChangeInput) -> None:
         if overrides != app.settings and not prepare.dry_run:
             await self._store.apps.set_overrides(app.name, overrides)
 
@@ -184,7 +184,7 @@ class RevisionResolver:
     ) -> Revision:
         """Build a revision of all components, with a placeholder number. `previous` determines volume ownership."""
         source, analysis = await self._load_analysis(app, commit)
-        components = tuple(qualify_component(app.name, c, analysis.edges) for c in analysis.components)
+        components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
         overridden = self._override_analysis(analysis.model_copy(update={"components": components}), overrides)
         components = tuple(map(with_build_args, overridden.components))
         return Revision(
@@ -263,7 +263,7 @@ class RevisionResolver:
             await self._secrets.get(name)
         for name in sorted(referenced - user_provided):
             await self._secrets.ensure(name)
-            fault_injection.crash_if_armed("secret.generated")
+            fault_injection.crash_if_fault_armed("secret.generated")
 
 
 def _validate(revision: Revision) -> Revision:

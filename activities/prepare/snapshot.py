@@ -29,7 +29,7 @@ class InstanceSpecFactory(Protocol):
 
 
 @dataclass(frozen=True)
-class AppSnapshot:
+class AppStateSnapshot:
     """The state of an application and of all providers.
 
     Attributes:
@@ -147,7 +147,7 @@ class AppSnapshot:
         return GatewayPortsDiff(before, tuple(p for p in before if scope is not None and p.component not in scope))
 
 
-async def load_snapshot(store: Store, providers: Providers, owner: str, name: str) -> AppSnapshot:
+async def load_app_snapshot(store: Store, providers: Providers, owner: str, name: str) -> AppStateSnapshot:
     """Load the snapshot of application `name` from the store and the providers.
 
     Raises:
@@ -162,7 +162,7 @@ async def load_snapshot(store: Store, providers: Providers, owner: str, name: st
         store.traffic.list_endpoints(name),
         store.traffic.list_routes(name),
     )
-    return AppSnapshot(
+    return AppStateSnapshot(
         states=states,
         actual=tuple(actual),
         previous=previous,

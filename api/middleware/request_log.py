@@ -9,7 +9,7 @@ import structlog
 from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from api.errors import log_incident, problem_response
+from api.errors import log_internal_error, problem_response
 from iarnet.observability import tracing
 
 log = structlog.get_logger("api.access")
@@ -47,7 +47,7 @@ class RequestLogMiddleware:
                 with _request_span(scope):
                     await self.app(scope, receive, send_with_headers)
             except Exception as error:
-                internal = log_incident(error)
+                internal = log_internal_error(error)
                 if status:
                     raise
                 await problem_response(internal)(scope, receive, send_with_headers)

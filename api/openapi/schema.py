@@ -24,7 +24,7 @@ LINK_PARAMETERS = {
 """Operations that create a resource, with the OpenAPI link parameters that identify it."""
 
 
-def tighten_openapi(schema: dict[str, Any]) -> dict[str, Any]:
+def tighten_openapi_schema(schema: dict[str, Any]) -> dict[str, Any]:
     """Tighten an OpenAPI schema in place and return it.
 
     Maps reject keys that don't match their pattern, parameters are not nullable, and each creating operation links to

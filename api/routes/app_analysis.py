@@ -8,7 +8,7 @@ from api.errors import error_responses
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, build_git_source
-from api.validation.references import check_credential_exists
+from api.validation.reference_checks import check_credential_exists
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis

@@ -7,7 +7,7 @@ from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import CreateAppBody, build_git_source, derive_name
-from api.validation.references import check_credential_exists
+from api.validation.reference_checks import check_credential_exists
 from api.views.apps import AppView, ComponentView, load_app_views
 from api.views.traffic_stats import add_traffic_stats, fetch_component_traffic, load_app_view_with_traffic
 from iarnet.errors import (
@@ -115,7 +115,7 @@ async def create_and_import_app(
     If the node crashes in between, the startup sweep starts the missing run.
     """
     app = await store.apps.create(name, git, title)
-    fault_injection.crash_if_armed("app.created")
+    fault_injection.crash_if_fault_armed("app.created")
     return app, await starter.import_app(ImportRequest(app=app.name, git=git), git.ref)
 
 

@@ -14,7 +14,7 @@ from api.schemas.requests import (
     RollbackBody,
     ScaleBody,
 )
-from api.validation.references import check_component_exists, check_secrets_exist, not_running_error
+from api.validation.reference_checks import check_component_exists, check_secrets_exist, not_running_error
 from api.views.apps import load_current_revision
 from iarnet.analysis.overrides import validate_override_values
 from iarnet.errors import (
@@ -31,7 +31,7 @@ from iarnet.models.base import AppName
 from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
-from iarnet.planning.retry import build_retry_request
+from iarnet.planning.retry_request import build_retry_request
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])

@@ -18,7 +18,7 @@ from api.routes.gateway_updates import (
 )
 from api.schemas.requests import CreateDomainBody, DomainBody, NormalizedDomainName
 from api.validation.routes import load_components, resolve_route_port
-from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options, check_redirect
+from api.views.domains import DomainView, DomainViewBuilder, check_certificate_options, check_domain_redirect
 from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
@@ -112,7 +112,7 @@ async def _save_domain(
     """Validate and store a domain atomically: the write is undone if the gateway rejects it."""
     has_uploaded = stored is not None and before is not None and before.certificate == "uploaded"
     check_certificate_options(body, host, has_uploaded=has_uploaded)
-    await check_redirect(context.store.domains, host, body.redirect_to)
+    await check_domain_redirect(context.store.domains, host, body.redirect_to)
     components = await load_components(context.store, body.app)
     port = resolve_route_port(components, body.component, body.port, "component")
     certificate = _parse_uploaded_certificate(context, body, host)

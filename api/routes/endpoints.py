@@ -125,7 +125,7 @@ async def remove_endpoint(
         )
     write, undo = (partial(traffic.set_endpoint_state, instance, state) for state in ("draining", found.state))
     await apply_to_gateway(context, found.app, write, undo)
-    await require_gateway(context).drain(instance, within_s)
+    await require_gateway(context).drain_endpoint(instance, within_s)
 
 
 async def _fetch_loads(gateway: Gateway | None) -> tuple[dict[str, EndpointLoad], str]:

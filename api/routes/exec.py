@@ -10,8 +10,8 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.routes.logs import find_instances
 from api.schemas.requests import ExecBody, InteractiveExecBody
-from api.streaming.exec_websocket import close_with_error, relay_exec
-from api.validation.references import not_running_error
+from api.streaming.exec_websocket import close_websocket_with_error, relay_exec_session
+from api.validation.reference_checks import not_running_error
 from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName
 from iarnet.models.instance import ExecResult
@@ -49,10 +49,10 @@ async def exec_interactive(socket: WebSocket, app: AppName, component: Component
     except WebSocketDisconnect:
         return None
     except ValidationError as error:
-        return await close_with_error(socket, InvalidInput(str(error), where="first message"))
+        return await close_websocket_with_error(socket, InvalidInput(str(error), where="first message"))
     except Exception as error:
-        return await close_with_error(socket, error)
-    return await relay_exec(socket, exec_session)
+        return await close_websocket_with_error(socket, error)
+    return await relay_exec_session(socket, exec_session)
 
 
 async def _start_exec_session(

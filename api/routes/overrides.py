@@ -5,7 +5,7 @@ from fastapi import APIRouter
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.schemas.requests import OverridesPatch
-from api.validation.references import check_secrets_exist
+from api.validation.reference_checks import check_secrets_exist
 from iarnet.analysis.overrides import validate_override_values
 from iarnet.errors import NotFound
 from iarnet.models.app import AppOverrides

@@ -8,7 +8,7 @@ from fastapi import APIRouter
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.runs.starter import WorkflowStarter
-from api.runs.status import RunMonitor
+from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import PlainText, ReconcileBody
 from iarnet.errors import NotFound, PrerequisiteMissing, ProviderError
 from iarnet.models.base import Value
@@ -67,7 +67,7 @@ async def _select_providers(rows: ProviderRepository, provider_id: str) -> list[
 
 
 async def _reconcile_all(
-    request: ReconcileRequest, states: Sequence[ProviderState], starter: WorkflowStarter, runs: RunMonitor
+    request: ReconcileRequest, states: Sequence[ProviderState], starter: WorkflowStarter, runs: WorkflowRunMonitor
 ) -> ReconciliationView:
     requests = [request.model_copy(update={"provider_id": state.info.id}) for state in states]
     reports = [
@@ -77,7 +77,7 @@ async def _reconcile_all(
 
 
 async def _reconcile_provider(
-    request: ReconcileRequest, state: ProviderState, starter: WorkflowStarter, runs: RunMonitor
+    request: ReconcileRequest, state: ProviderState, starter: WorkflowStarter, runs: WorkflowRunMonitor
 ) -> ProviderDriftReport:
     """Reconcile one provider. Its errors go into its report, so that they don't affect the other providers."""
     if state.status == "unreachable":

@@ -10,7 +10,7 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import PlainText, SecretName, build_git_source
-from api.validation.references import check_credential_exists
+from api.validation.reference_checks import check_credential_exists
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import (
     AccessDenied,

@@ -7,7 +7,7 @@ from functools import partial
 
 import grpc
 
-from api.rpc.server import abort_on_error
+from api.rpc.server import abort_rpc_on_error
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.analysis_service.proto_mapping import to_analysis_response
 from iarnet.models.analysis import Analysis, AnalysisWarning
@@ -30,7 +30,7 @@ class AnalysisServicer(CodeAnalysisServiceServicer):
         self, request: CodeAnalysisRequest, context: grpc.aio.ServicerContext
     ) -> CodeAnalysisResponse:
         """Analyze `project_path`, with a warning if no component has the expected language or framework."""
-        async with abort_on_error(context):
+        async with abort_rpc_on_error(context):
             return await self._analyze_code(request)
 
     async def _analyze_code(self, request: CodeAnalysisRequest) -> CodeAnalysisResponse:

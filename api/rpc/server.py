@@ -40,7 +40,7 @@ _MAX_DETAIL_CHARS = 1000
 _Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[grpc.RpcMethodHandler | None]]
 
 
-async def create_server(token: str, analysis: CodeAnalysisServiceServicer) -> grpc.aio.Server:
+async def create_grpc_server(token: str, analysis: CodeAnalysisServiceServicer) -> grpc.aio.Server:
     """Create the gRPC server. The caller binds a port and starts it."""
     server = grpc.aio.server(
         interceptors=[_AuthInterceptor(token)], options=_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS
@@ -54,7 +54,7 @@ async def create_server(token: str, analysis: CodeAnalysisServiceServicer) -> gr
 
 
 @asynccontextmanager
-async def abort_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator[None]:
+async def abort_rpc_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator[None]:
     """Abort the call with a rich status if the block raises. Unexpected errors are logged as incidents."""
     try:
         yield

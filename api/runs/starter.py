@@ -182,7 +182,7 @@ class WorkflowStarter:
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,
         )
-        fault_injection.crash_if_armed("run.started")
+        fault_injection.crash_if_fault_armed("run.started")
         return self._accepted(handle.id, handle.result_run_id or "")
 
     def _attributes(self, app: str, cause: str) -> TypedSearchAttributes:

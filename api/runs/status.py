@@ -17,7 +17,7 @@ from temporalio.client import (
 from temporalio.exceptions import CancelledError, TerminatedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.errors import to_failure
+from activities.errors import to_deployment_failure
 from api.errors import to_iarnet_error
 from iarnet.errors import NotFound
 from iarnet.models.base import Value
@@ -47,7 +47,7 @@ class RunEnd(Value):
 
 
 @dataclass(frozen=True, kw_only=True)
-class RunMonitor:
+class WorkflowRunMonitor:
     """Queries, follows and awaits workflow runs."""
 
     client: Client
@@ -155,7 +155,7 @@ class RunMonitor:
             result = await handle.result()
         except WorkflowFailureError as error:
             status = "cancelled" if isinstance(error.cause, CancelledError | TerminatedError) else "failed"
-            failure = to_failure(to_iarnet_error(error))
+            failure = to_deployment_failure(to_iarnet_error(error))
         deployment = await self.store.deployments.find_by_run(run_id)
         progress = _stored_progress(deployment) if deployment else DeploymentProgress(app=app)
         if progress.status == "running":

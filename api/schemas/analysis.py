@@ -54,7 +54,7 @@ ANALYSIS_EXAMPLE: dict[str, JsonValue] = {
 }
 
 
-class DetectedRequirements(CompatRequirements):
+class DetectedResourceRequirements(CompatRequirements):
     """Resource requirements including storage."""
 
     storage: float = Field(description="MiB", examples=[0])
@@ -68,7 +68,7 @@ class DetectedComponent(Value):
     type: ComponentKind = Field(examples=["api"])
     language: str | None = Field(examples=["python"])
     framework: str | None = Field(examples=["fastapi"])
-    requirements: DetectedRequirements
+    requirements: DetectedResourceRequirements
     root: str = Field(description="Directory in the repository.", examples=["orders"])
     image: str | None = None
     build: BuildSpec | None = None

@@ -6,37 +6,37 @@ from contextlib import suppress
 
 from starlette.websockets import WebSocket, WebSocketDisconnect
 
-from api.errors import log_incident, to_problem_details
+from api.errors import log_internal_error, to_problem_details
 from iarnet.errors import IarnetError
 from iarnet.providers.base import ExecSession
-from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_frame
+from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_exec_frame
 
 _OUTPUT_CHANNELS = {"stdout": STDOUT, "stderr": STDERR}
 _MAX_TERMINAL_SIZE = 10_000
 
 
-async def relay_exec(socket: WebSocket, exec_session: ExecSession) -> None:
+async def relay_exec_session(socket: WebSocket, exec_session: ExecSession) -> None:
     """Relay input and output until the command exits or the client disconnects."""
     input_task = asyncio.create_task(_forward_input(socket, exec_session))
     try:
         with suppress(WebSocketDisconnect):
             while (chunk := await exec_session.read()).data:
-                await socket.send_bytes(encode_frame(_OUTPUT_CHANNELS[chunk.stream], chunk.data))
+                await socket.send_bytes(encode_exec_frame(_OUTPUT_CHANNELS[chunk.stream], chunk.data))
             await _close_with_status(socket, {"exit_code": await exec_session.exit_code()})
     finally:
         input_task.cancel()
         exec_session.close()
 
 
-async def close_with_error(socket: WebSocket, error: Exception) -> None:
+async def close_websocket_with_error(socket: WebSocket, error: Exception) -> None:
     """Send an error as the final status and close the socket."""
-    reported = error if isinstance(error, IarnetError) else log_incident(error)
+    reported = error if isinstance(error, IarnetError) else log_internal_error(error)
     await _close_with_status(socket, to_problem_details(reported).model_dump(mode="json"))
 
 
 async def _close_with_status(socket: WebSocket, status: dict[str, object]) -> None:
     """Send the final status and close the socket."""
-    await socket.send_bytes(encode_frame(STATUS, json.dumps(status).encode()))
+    await socket.send_bytes(encode_exec_frame(STATUS, json.dumps(status).encode()))
     await socket.close()
 
 
@@ -50,7 +50,7 @@ async def _forward_input(socket: WebSocket, exec_session: ExecSession) -> None:
     except OSError:
         pass  # The command exited; its remaining output is still being relayed.
     except (IarnetError, ValueError, KeyError, TypeError) as error:
-        await close_with_error(socket, error)
+        await close_websocket_with_error(socket, error)
         exec_session.close()
 
 

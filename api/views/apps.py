@@ -7,7 +7,7 @@ from typing import Literal
 from pydantic import Field
 
 from api.context import ApiContext
-from api.runs.status import RunMonitor
+from api.runs.status import WorkflowRunMonitor
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
 from iarnet.models.base import Timestamp, Value
@@ -108,7 +108,9 @@ async def load_app_view(context: ApiContext, name: str) -> AppView:
     if found.deployment:
         found = replace(
             found,
-            deployment=await RunMonitor(client=context.temporal, store=store).with_live_progress(found.deployment),
+            deployment=await WorkflowRunMonitor(client=context.temporal, store=store).with_live_progress(
+                found.deployment
+            ),
         )
     return build_app_view(found)
 

@@ -135,7 +135,7 @@ def check_certificate_options(body: DomainBody, host: str, *, has_uploaded: bool
         )
 
 
-async def check_redirect(domains: DomainRepository, host: str, to: str | None) -> None:
+async def check_domain_redirect(domains: DomainRepository, host: str, to: str | None) -> None:
     """Raise `InvalidInput` if the redirect target is a wildcard or would create a loop."""
     if to is None:
         return

@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import GrepMatch, RepoFiles
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.component_names import split_into_word_set
 
 _URL = (
     r"\b(?:https?|wss?|grpc|tcp|lb)://([A-Za-z][A-Za-z0-9_-]{0,60}|127\.0\.0\.1)(?::([0-9]{2,5}))?(?=[/\"'`\s,;)}]|$)"
@@ -22,13 +22,13 @@ _SOURCE_SUFFIXES = (
 )  # fmt: skip
 _PROXY_CONFIG_SUFFIXES = ("conf", ".template", ".cfg", "Caddyfile", "haproxy.cfg")
 _LOCAL_HOSTS = ("localhost", "127.0.0.1")
-_SKIPPED_DIRS = word_set("test tests __tests__ spec docs doc README examples fixtures e2e mocks")
+_SKIPPED_DIRS = split_into_word_set("test tests __tests__ spec docs doc README examples fixtures e2e mocks")
 _LOCK_FILES = ("package-lock.json", "composer.lock", "pnpm-lock.yaml")
 _FRONTEND_KINDS = ("web", "static")
 
 
 @dataclass(frozen=True)
-class AddressReference:
+class ComponentAddressReference:
     """A line in `source` that contains the address of `target`. `by_name` is false if only the port matches."""
 
     source: ComponentDraft
@@ -39,7 +39,7 @@ class AddressReference:
     by_name: bool
 
 
-def find_url_references(files: RepoFiles, app: AppDraft) -> Iterator[AddressReference]:
+def find_url_references(files: RepoFiles, app: AppDraft) -> Iterator[ComponentAddressReference]:
     """Yield the URLs in code and configuration whose host is another component.
 
     For front ends, a localhost URL also counts if exactly one other component uses its port, since developers run
@@ -52,7 +52,9 @@ def find_url_references(files: RepoFiles, app: AppDraft) -> Iterator[AddressRefe
             is_local = host in _LOCAL_HOSTS
             target = _find_by_port(app, draft, port) if is_local else find_component_by_host(app, draft, host)
             if target and not (is_local and draft.kind not in _FRONTEND_KINDS):
-                yield AddressReference(draft, target, match.text.strip()[:120], match.path, match.line, not is_local)
+                yield ComponentAddressReference(
+                    draft, target, match.text.strip()[:120], match.path, match.line, not is_local
+                )
 
 
 def find_localhost_urls(files: RepoFiles, app: AppDraft, draft: ComponentDraft) -> Iterator[GrepMatch]:
@@ -88,7 +90,7 @@ def _grep_urls(files: RepoFiles, root: str) -> list[GrepMatch]:
     return files.memoize(f"urls {root}", lambda: list(files.grep(_URL, root, _SOURCE_SUFFIXES, literals=("://",))))
 
 
-def find_proxy_upstreams(files: RepoFiles, app: AppDraft) -> Iterator[AddressReference]:
+def find_proxy_upstreams(files: RepoFiles, app: AppDraft) -> Iterator[ComponentAddressReference]:
     """Yield the upstreams in reverse proxy configuration files, matched by name or else by a unique port."""
     for draft in app.drafts:
         if draft.root is None:
@@ -100,7 +102,9 @@ def find_proxy_upstreams(files: RepoFiles, app: AppDraft) -> Iterator[AddressRef
                 app, draft, match.groups[1]
             )
             if target:
-                yield AddressReference(draft, target, match.text.strip()[:120], match.path, match.line, by_name=True)
+                yield ComponentAddressReference(
+                    draft, target, match.text.strip()[:120], match.path, match.line, by_name=True
+                )
 
 
 def find_proxy_env(files: RepoFiles, draft: ComponentDraft) -> dict[str, tuple[str, int]]:

@@ -9,7 +9,7 @@ from iarnet.models.component import EnvVar, HealthCheck, Port, Volume
 from iarnet.models.resources import MIB, Resources
 
 
-def get_service(key: str) -> BackingService:
+def get_backing_service(key: str) -> BackingService:
     """Return the catalog entry with this key, such as `postgres`."""
     return next(service for service in BACKING_SERVICES if service.key == key)
 
@@ -94,7 +94,7 @@ _PART_BY_SUFFIX = {
 _SUFFIXES = "|".join(sorted(_PART_BY_SUFFIX, key=len, reverse=True))
 
 
-def build_service_facts(service: BackingService, image: str, env: dict[str, str]) -> dict[str, object]:
+def build_service_component_fields(service: BackingService, image: str, env: dict[str, str]) -> dict[str, object]:
     """Return the `Component` fields needed to run a service. An unofficial image gets only a kind and a TCP check.
 
     `env` holds the service's environment variables that have literal values.
@@ -154,7 +154,7 @@ def _listen_port(service: BackingService, env: dict[str, str]) -> int:
 _KAFKA_LISTENER_ENV = ("KAFKA_LISTENERS", "KAFKA_CFG_LISTENERS", "KAFKA_ADVERTISED_LISTENERS")
 
 
-def build_initial_env(service: BackingService, host: str) -> tuple[EnvVar, ...]:
+def build_service_init_env(service: BackingService, host: str) -> tuple[EnvVar, ...]:
     """Return the environment that initializes a new instance with user `app` and database `app`.
 
     The password is a generated secret. Only the user can accept a license, so such a variable is required and has no

@@ -146,7 +146,7 @@ class ProjectProfile:
     """Name of the ecosystem that produced this profile. Set by the engine."""
 
 
-class Ecosystem(Protocol):
+class EcosystemDetector(Protocol):
     """A detector for the projects of one language or toolchain."""
 
     name: str
@@ -176,7 +176,7 @@ class DeclaredComponent:
 
 
 @dataclass
-class Declaration:
+class DeclarationResult:
     """The components, edges and warnings that one declaration reader found.
 
     If `scope_dir` is set, the declaration fully describes that directory and nothing else in the repository.
@@ -199,7 +199,7 @@ class DeclarationReader(Protocol):
     name: str
     describes_whole_app: bool
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Parse the declaration, or return None if the repository has no file of this format.
 
         Raises:

@@ -2,8 +2,8 @@
 
 import re
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.default_resources import count_server_processes
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.analysis.readme_instructions import find_readme_port
@@ -15,7 +15,7 @@ SERVER_KINDS = ("web", "api", "static")
 _MEMORY_MIB = {"java": 512, "kotlin": 512, "scala": 512, "csharp": 512}
 
 
-def apply_defaults(_files: RepoFiles, app: AppDraft) -> None:
+def apply_component_defaults(_files: RepoFiles, app: AppDraft) -> None:
     """Set each component's default port variable, health check and resources, and choose ports to publish."""
     for draft in app.drafts:
         _set_port_env(draft)
@@ -24,7 +24,7 @@ def apply_defaults(_files: RepoFiles, app: AppDraft) -> None:
     _publish_ports(app)
 
 
-def assume_ports(files: RepoFiles, app: AppDraft) -> None:
+def assign_default_ports(files: RepoFiles, app: AppDraft) -> None:
     """Give each server a port, and order declared ports so that HTTP ports come first.
 
     This must run before edge inference, because an edge needs its target's port.

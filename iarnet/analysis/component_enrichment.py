@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from iarnet.analysis import backing_services
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, ProjectProfile, RepoFiles
 from iarnet.analysis.component_names import FRONTEND_NAMES, make_unique_name, to_component_name
 from iarnet.analysis.declarations.dockerfile.reader import (
@@ -17,17 +18,20 @@ from iarnet.analysis.declarations.dockerfile.reader import (
     infer_build_target,
     infer_project_directory,
     is_default_dockerfile,
-    is_third_party_wrapper,
+    is_third_party_dockerfile,
 )
-from iarnet.analysis.declarations.dockerfile.stages import read_base_image, read_dockerfile_facts, read_port_variables
+from iarnet.analysis.declarations.dockerfile.stages import (
+    read_base_image_and_env,
+    read_dockerfile_component_fields,
+    read_port_variables,
+)
 from iarnet.analysis.declarations.quantities import command_to_argv
 from iarnet.analysis.directory_roles import has_manifest
-from iarnet.analysis.docker_run_options import apply_run_options
+from iarnet.analysis.docker_run_options import apply_docker_run_options
 from iarnet.analysis.dockerfiles.compile_stages import prepend_compile_stages
-from iarnet.analysis.draft import AppDraft, ComponentDraft
-from iarnet.analysis.image_projects import (
-    detect_built_project,
-    detect_mounted_project,
+from iarnet.analysis.image_project_detection import (
+    detect_bind_mounted_project,
+    detect_project_built_into_image,
     find_source_root,
     infer_language_from_image,
 )
@@ -96,7 +100,7 @@ def _enrich_from_image(draft: ComponentDraft) -> None:
     )
     if draft.service:
         literals = {name: variable.value for name, variable in draft.env.items() if variable.value}
-        service_facts = backing_services.build_service_facts(draft.service, image, literals)
+        service_facts = backing_services.build_service_component_fields(draft.service, image, literals)
         _add_data_volume(draft, service_facts)
         for name, value in service_facts.items():
             draft.merge_fact(name, value)
@@ -168,9 +172,13 @@ def _enrich_from_source(
     start = started or facts.get("start_command")
     only = not (build and build.dockerfile) or is_default_dockerfile(build.dockerfile)
     is_third_party = bool(draft.service) or _is_third_party_tool(files, app, draft, build)
-    profile = None if is_third_party else detect_built_project(files, detect_project, draft, start, allow_sole=only)
+    profile = (
+        None
+        if is_third_party
+        else detect_project_built_into_image(files, detect_project, draft, start, allow_sole=only)
+    )
     if profile is None and not is_third_party:
-        profile = detect_mounted_project(files, detect_project, draft, start)
+        profile = detect_bind_mounted_project(files, detect_project, draft, start)
     if build and not start and profile and profile.generated_dockerfile and has_no_start_command(files, build):
         message = f"Neither {build.dockerfile} nor its base image has a start command. Using a generated Dockerfile."
         draft.warnings.append(
@@ -188,7 +196,7 @@ def _enrich_from_source(
         if not (name in _SERVER_FACTS and is_background) and not (name == "start_command" and started):
             draft.merge_fact(name, facts[name], sources.get(name), "dockerfile")
     if build and build.dockerfile and not draft.service and declared != "job":
-        apply_run_options(files, draft, build, facts.get("volumes", ()))
+        apply_docker_run_options(files, draft, build, facts.get("volumes", ()))
     if profile and "ports" not in facts:
         _take_port_from_env(files, draft, build, profile)
     if profile:
@@ -213,14 +221,14 @@ def _enrich_from_source(
         draft.facts["build"] = draft.facts["build"].model_copy(update={"overlay": added})
     _apply_start_command(draft)
     if build and build.dockerfile:
-        _relax_env_set_by_image(draft, read_base_image(files, build.dockerfile, build.target)[1])
+        _relax_env_set_by_image(draft, read_base_image_and_env(files, build.dockerfile, build.target)[1])
 
 
 def _is_third_party_tool(files: RepoFiles, app: AppDraft, draft: ComponentDraft, build: BuildSpec | None) -> bool:
     """Return whether this is one of several components and its Dockerfile only installs a third-party tool."""
     path = build and build.dockerfile
     return bool(
-        path and len(app.drafts) > 1 and "bind_mounts" not in draft.facts and is_third_party_wrapper(files, path)
+        path and len(app.drafts) > 1 and "bind_mounts" not in draft.facts and is_third_party_dockerfile(files, path)
     )
 
 
@@ -280,7 +288,7 @@ def _take_port_from_env(
 def _detect_extended_service(files: RepoFiles, app: AppDraft, draft: ComponentDraft, build: BuildSpec) -> None:
     """Treat a Dockerfile that extends a backing service's image as that service."""
     path, declared = build.dockerfile or "", draft.facts.get("ports", ())
-    base, image_env = read_base_image(files, path, build.target)
+    base, image_env = read_base_image_and_env(files, path, build.target)
     service = (
         backing_services.find_service_by_image(base)
         or backing_services.find_service_by_name(draft.name, base, declared)
@@ -288,15 +296,17 @@ def _detect_extended_service(files: RepoFiles, app: AppDraft, draft: ComponentDr
         else None
     )
     started = (
-        _declared_command(draft) or read_dockerfile_facts(files, path, build.target)[0].get("start_command") or ""
+        _declared_command(draft)
+        or read_dockerfile_component_fields(files, path, build.target)[0].get("start_command")
+        or ""
     )
-    has_code = started and has_manifest(files, draft.root or ".") and not is_third_party_wrapper(files, path)
+    has_code = started and has_manifest(files, draft.root or ".") and not is_third_party_dockerfile(files, path)
     if service is None or has_code or _is_service_client(app, draft, service, started):
         return
     draft.service = service
     for name, value in image_env.items():
         draft.set_default_env(name, value)
-    service_facts = backing_services.build_service_facts(draft.service, base, image_env)
+    service_facts = backing_services.build_service_component_fields(draft.service, base, image_env)
     _add_data_volume(draft, service_facts)
     for name, fact in service_facts.items():
         draft.merge_fact(name, fact)
@@ -342,7 +352,7 @@ def _select_dockerfile(files: RepoFiles, draft: ComponentDraft, dockerfile_of: d
 def _dockerfile_facts(files: RepoFiles, build: BuildSpec | None) -> tuple[dict[str, Any], dict[str, FieldEvidence]]:
     if build is None or build.dockerfile is None:
         return {}, {}
-    facts, sources = read_dockerfile_facts(files, build.dockerfile, build.target)
+    facts, sources = read_dockerfile_component_fields(files, build.dockerfile, build.target)
     return facts, {source.field: source for source in sources}
 
 

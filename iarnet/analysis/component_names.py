@@ -48,6 +48,6 @@ def did_you_mean(name: str, valid: Iterable[str]) -> str:
     return f"Valid values: {', '.join(valid)}." if valid else ""
 
 
-def word_set(text: str) -> frozenset[str]:
+def split_into_word_set(text: str) -> frozenset[str]:
     """Split whitespace-separated text into a set of words."""
     return frozenset(text.split())

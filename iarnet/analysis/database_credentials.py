@@ -1,6 +1,6 @@
 """Initialization of an added database with the credentials that the application already uses."""
 
-from iarnet.analysis.draft import ComponentDraft
+from iarnet.analysis.app_draft import ComponentDraft
 
 
 def set_database_credentials(database: ComponentDraft, key: str, credentials: dict[str, str]) -> None:

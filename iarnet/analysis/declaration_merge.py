@@ -3,9 +3,9 @@
 import posixpath
 from collections.abc import Sequence
 
-from iarnet.analysis.base import Declaration, DeclarationReader, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
+from iarnet.analysis.base import DeclarationReader, DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import did_you_mean
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning, Evidence
 
@@ -37,7 +37,7 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
     return app
 
 
-def _scope_dir(declaration: Declaration) -> str:
+def _scope_dir(declaration: DeclarationResult) -> str:
     """Return the directory that the declaration is limited to; `""` if it builds the repository root."""
     return "" if any(component.root == "." for component in declaration.components) else declaration.scope_dir
 
@@ -67,14 +67,14 @@ def _has_code(component: DeclaredComponent) -> bool:
     return component.root is not None or "build" in component.facts or "image" not in component.facts
 
 
-def _adopt_declaration(app: AppDraft, declaration: Declaration, detector: str) -> None:
+def _adopt_declaration(app: AppDraft, declaration: DeclarationResult, detector: str) -> None:
     app.drafts = [to_component_draft(component, detector) for component in declaration.components]
     app.edges = list(declaration.edges)
     app.evidence += [to_edge_evidence(source, detector) for source in declaration.edge_evidence]
     app.warnings += declaration.warnings
 
 
-def _supplement(app: AppDraft, declaration: Declaration, detector: str) -> None:
+def _supplement(app: AppDraft, declaration: DeclarationResult, detector: str) -> None:
     """Merge a lower-priority declaration's facts into the components that are already declared."""
     for component in declaration.components:
         draft = app.get(component.name)

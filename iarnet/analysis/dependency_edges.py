@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from iarnet.analysis import address_references, backing_services
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
-from iarnet.analysis.component_names import did_you_mean, word_set
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.component_names import did_you_mean, split_into_word_set
 from iarnet.analysis.required_services import detect_required_services
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning, Evidence
@@ -31,7 +31,7 @@ _SUFFIXES = ("-service", "-svc", "-server", "-api", "-base", "-internal", "-app"
 
 
 @dataclass(frozen=True)
-class EnvReference:
+class ComponentEnvReference:
     """An environment variable whose name refers to another component.
 
     `part` is what it holds: `url`, `address`, `host` or `port`.
@@ -42,7 +42,7 @@ class EnvReference:
     part: str
 
 
-def infer_edges(files: RepoFiles, app: AppDraft) -> None:
+def infer_dependency_edges(files: RepoFiles, app: AppDraft) -> None:
     """Refine the declared edges and add inferred ones. An inferred edge that would form a cycle is skipped.
 
     Raises:
@@ -61,13 +61,13 @@ def infer_edges(files: RepoFiles, app: AppDraft) -> None:
         _add_edge(app, edge, evidence)
 
 
-def add_edge_from_match(app: AppDraft, source: ComponentDraft, target: ComponentDraft, match: GrepMatch) -> None:
+def add_edge_from_code_match(app: AppDraft, source: ComponentDraft, target: ComponentDraft, match: GrepMatch) -> None:
     """Add an edge from `source` to `target`, with a line of code as its evidence."""
     reason = match.text.strip()[:120]
     _add_edge(app, *_make_edge(app, source, target, reason, 0.8, "addresses", match.path, match.line))
 
 
-def find_env_references(draft: ComponentDraft, app: AppDraft) -> list[EnvReference]:
+def find_env_references(draft: ComponentDraft, app: AppDraft) -> list[ComponentEnvReference]:
     """Return the environment variables that `draft` reads or declares whose names refer to another component."""
     names = [*draft.env_reads, *(name for name in draft.env if name not in draft.env_reads)]
     found = (_parse_env_reference(draft, name, app) for name in names)
@@ -79,7 +79,7 @@ def is_browser_env(name: str) -> bool:
     return name.startswith(BROWSER_ENV_PREFIXES)
 
 
-def points_to_host(name: str, value: str | None, host: str) -> bool:
+def env_points_to_host(name: str, value: str | None, host: str) -> bool:
     """Return whether an environment variable points to `host`.
 
     A bare word counts as a host only if the variable's name suggests one.
@@ -146,7 +146,9 @@ def _edge_env(source: ComponentDraft, target: ComponentDraft, app: AppDraft) -> 
         parts = {name: backing_services.classify_connection_env(name, target.service.prefixes) for name in known}
     else:
         parts = {p.name: p.part for p in find_env_references(source, app) if p.target == target.name}
-    pointing = [name for name, variable in source.env.items() if points_to_host(name, variable.value, target.name)]
+    pointing = [
+        name for name, variable in source.env.items() if env_points_to_host(name, variable.value, target.name)
+    ]
     for part in ("url", "address", "host"):
         found = next((name for name in known if parts.get(name) == part), None)
         if found and (not pointing or found in pointing):
@@ -199,7 +201,7 @@ def _choose_service(draft: ComponentDraft, services: list[ComponentDraft], neede
     values = [(name, variable.value) for name, variable in draft.env.items()]
 
     def rank(service: ComponentDraft) -> tuple[bool, bool, bool, int]:
-        pointed = any(points_to_host(name, value, service.name) for name, value in values)
+        pointed = any(env_points_to_host(name, value, service.name) for name, value in values)
         similar_name = bool(set(draft.name.split("-")) & set(service.name.split("-")) - _GENERIC)
         near = len(posixpath.commonprefix([f"{draft.root}/", f"{service.root}/"]))
         return pointed, service.name in needed, similar_name, near
@@ -207,14 +209,14 @@ def _choose_service(draft: ComponentDraft, services: list[ComponentDraft], neede
     return max(services, key=rank)
 
 
-_GENERIC = word_set("db database service api server app redis postgres mysql mongo data")
+_GENERIC = split_into_word_set("db database service api server app redis postgres mysql mongo data")
 
 
 def _edges_from_env_values(app: AppDraft) -> Iterator[tuple[Edge, Evidence]]:
     for draft in app.drafts:
         for name, variable in draft.env.items():
             for target in app.drafts:
-                if target is draft or not points_to_host(name, variable.value, target.name):
+                if target is draft or not env_points_to_host(name, variable.value, target.name):
                     continue
                 if draft.service and (target.service or target.root is not None):
                     continue  # Databases often share an env file with other components but ignore their variables.
@@ -261,7 +263,7 @@ def _edges_from_env_names(app: AppDraft) -> Iterator[tuple[Edge, Evidence]]:
                 yield _make_edge(app, draft, target, f"reads {env_reference.name}", confidence, "env_names")
 
 
-def _parse_env_reference(draft: ComponentDraft, name: str, app: AppDraft) -> EnvReference | None:
+def _parse_env_reference(draft: ComponentDraft, name: str, app: AppDraft) -> ComponentEnvReference | None:
     unprefixed = next((name[len(prefix) :] for prefix in BROWSER_ENV_PREFIXES if name.startswith(prefix)), name)
     found = _NAME_THEN_PART.fullmatch(unprefixed.upper()) or _PART_THEN_NAME.fullmatch(unprefixed.upper())
     if not found and unprefixed != name:  # A browser variable named after a server holds that server's URL.
@@ -270,7 +272,7 @@ def _parse_env_reference(draft: ComponentDraft, name: str, app: AppDraft) -> Env
         return None
     part = _PARTS.get(found["part"], "url")
     target = _find_target(draft, found["name"].lower().replace("_", "-"), app)
-    return EnvReference(name, target.name, part) if target else None
+    return ComponentEnvReference(name, target.name, part) if target else None
 
 
 _PARTS = {

@@ -3,23 +3,23 @@
 import re
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.component_names import word_set
+from iarnet.analysis.component_names import split_into_word_set
 
-AUXILIARY_DIRS = word_set(
+AUXILIARY_DIRS = split_into_word_set(
     "example examples sample samples demo demos test tests spec specs e2e doc docs documentation fixtures benchmark "
     "benchmarks bench scripts script tools hack contrib templates template static assets seed seed-data load-test "
     "loadtest load-gen load-generator loadgenerator genproto themes archive archived packaging storybook cypress "
     "playwright dev develop development ci wwwroot infra infrastructure terraform extra extras windows setup"
 )
-_EXAMPLE_WORDS = word_set("example examples")
-_TEST_WORDS = word_set("test tests testing e2e spec specs fixtures benchmark benchmarks fuzz")
+_EXAMPLE_WORDS = split_into_word_set("example examples")
+_TEST_WORDS = split_into_word_set("test tests testing e2e spec specs fixtures benchmark benchmarks fuzz")
 """Words that mark a test directory wherever they appear in its name."""
-DEPLOYMENT_DIRS = word_set(
+DEPLOYMENT_DIRS = split_into_word_set(
     "docker .docker dockerfile dockerfiles docker-compose compose deploy deployment deployments container containers "
     "ops"
 )
 """Directories that hold packaging and deployment files for code that lives elsewhere."""
-MANIFEST_NAMES = word_set(
+MANIFEST_NAMES = split_into_word_set(
     "package.json project.json tsconfig.app.json pyproject.toml requirements.txt Pipfile setup.py environment.yml "
     "manage.py go.mod Cargo.toml pom.xml build.gradle build.gradle.kts composer.json Gemfile mix.exs deno.json "
     "deno.jsonc Procfile CMakeLists.txt meson.build gleam.toml Package.swift build.zig shard.yml pubspec.yaml "

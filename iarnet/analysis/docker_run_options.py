@@ -1,14 +1,14 @@
 """The `docker run` options that an image needs beyond its Dockerfile: data volumes, arguments and the main port."""
 
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.declarations.dockerfile.data_directories import find_data_directories
 from iarnet.analysis.declarations.dockerfile.stages import read_entrypoint_and_cmd
-from iarnet.analysis.draft import ComponentDraft
-from iarnet.analysis.readme_instructions import RunInstructions, find_readme_port, find_run_instructions
+from iarnet.analysis.readme_instructions import ReadmeRunInstructions, find_readme_port, find_readme_run_instructions
 from iarnet.models.component import BuildSpec, Port, Volume
 
 
-def apply_run_options(
+def apply_docker_run_options(
     files: RepoFiles, draft: ComponentDraft, build: BuildSpec, image_volumes: tuple[Volume, ...]
 ) -> None:
     """Add the volumes, arguments and port order that the Dockerfile and the README imply.
@@ -23,7 +23,7 @@ def apply_run_options(
             FieldEvidence("volumes", "VOLUME", build.dockerfile or ""),
         )
         return
-    instructions = find_run_instructions(files, draft.root or ".", draft.name)
+    instructions = find_readme_run_instructions(files, draft.root or ".", draft.name)
     if not image_volumes:
         directories = find_data_directories(files, build, instructions.mount_paths)
         _add_volumes(
@@ -41,7 +41,9 @@ def _add_volumes(draft: ComponentDraft, directories: list[str], source: FieldEvi
         draft.add_evidence(source, "dockerfile")
 
 
-def _set_arguments(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, instructions: RunInstructions) -> None:
+def _set_arguments(
+    files: RepoFiles, draft: ComponentDraft, build: BuildSpec, instructions: ReadmeRunInstructions
+) -> None:
     """Use the README's arguments for an image that has an entrypoint but no command."""
     entrypoint, command = read_entrypoint_and_cmd(files, build.dockerfile or "", build.target)
     if instructions.arguments and entrypoint and not command and "command" not in draft.facts:
@@ -49,7 +51,7 @@ def _set_arguments(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, in
         draft.add_evidence(FieldEvidence("command", " ".join(instructions.arguments), instructions.file), "readme")
 
 
-def _order_ports(files: RepoFiles, draft: ComponentDraft, instructions: RunInstructions) -> None:
+def _order_ports(files: RepoFiles, draft: ComponentDraft, instructions: ReadmeRunInstructions) -> None:
     """Put the port that the README tells users to open first."""
     ports: tuple[Port, ...] = draft.facts.get("ports", ()) or tuple(
         Port(port=number) for number in instructions.ports[:1]

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from iarnet.analysis import jsonc
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import ComponentDraft
 from iarnet.analysis.ecosystems.manifests import join_path
 from iarnet.analysis.service_connections import ServiceConnection
 

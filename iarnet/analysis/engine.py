@@ -4,8 +4,9 @@ from collections.abc import Callable, Sequence
 
 from pydantic import ValidationError
 
-from iarnet.analysis.base import DeclarationReader, Ecosystem, RepoFiles
-from iarnet.analysis.component_defaults import apply_defaults, assume_ports
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
+from iarnet.analysis.base import DeclarationReader, EcosystemDetector, RepoFiles
+from iarnet.analysis.component_defaults import apply_component_defaults, assign_default_ports
 from iarnet.analysis.component_enrichment import enrich_components
 from iarnet.analysis.declaration_merge import merge_declarations
 from iarnet.analysis.declarations.compose.reader import ComposeReader
@@ -13,39 +14,38 @@ from iarnet.analysis.declarations.dockerfile.reader import DockerfileReader
 from iarnet.analysis.declarations.iarnet_yaml import IarnetYamlReader
 from iarnet.analysis.declarations.kamal import KamalReader
 from iarnet.analysis.declarations.kubernetes.reader import KubernetesReader
-from iarnet.analysis.declarations.metadata_files import MetadataFileReader
 from iarnet.analysis.declarations.paas_configs import PaasConfigReader
+from iarnet.analysis.declarations.platform_metadata import PlatformMetadataReader
 from iarnet.analysis.declarations.procfile import ProcfileReader
 from iarnet.analysis.declarations.render_blueprint import RenderBlueprintReader
-from iarnet.analysis.dependency_edges import infer_edges
-from iarnet.analysis.draft import AppDraft, ComponentDraft
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.dependency_edges import infer_dependency_edges
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.env_examples import fill_env_from_examples
 from iarnet.analysis.generated_secrets import generate_secret_keys
 from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
-from iarnet.analysis.passes.auth_token_defaults import set_token_defaults
+from iarnet.analysis.passes.auth_token_defaults import set_auth_token_defaults
 from iarnet.analysis.passes.bind_address import bind_all_interfaces
 from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
-from iarnet.analysis.passes.case_insensitive_paths import link_miscased_paths
+from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
 from iarnet.analysis.passes.database_per_component import create_database_per_component
 from iarnet.analysis.passes.db_migrations import add_migration_step
 from iarnet.analysis.passes.dev_containers import drop_dev_containers
 from iarnet.analysis.passes.documented_volumes import add_documented_volumes
 from iarnet.analysis.passes.dotenv import add_dotenv_file, record_dotenv_variables
-from iarnet.analysis.passes.force_https import disable_https_redirect
 from iarnet.analysis.passes.frontend_api_proxy import add_api_proxies
 from iarnet.analysis.passes.frontend_api_urls import proxy_localhost_api_calls
 from iarnet.analysis.passes.gitignored_data_dirs import persist_gitignored_dirs
 from iarnet.analysis.passes.hardcoded_db_credentials import adopt_hardcoded_credentials
+from iarnet.analysis.passes.https_redirect import disable_https_redirect
 from iarnet.analysis.passes.images_from_source import build_images_from_source
 from iarnet.analysis.passes.localhost_db_env import rewrite_localhost_db_env
 from iarnet.analysis.passes.localhost_service_urls import rewrite_localhost_urls
-from iarnet.analysis.passes.missing_configs import warn_about_missing_files
-from iarnet.analysis.passes.mongodb_auth import match_mongodb_auth
+from iarnet.analysis.passes.missing_php_includes import warn_about_missing_php_includes
+from iarnet.analysis.passes.mongodb_auth import configure_mongodb_auth
 from iarnet.analysis.passes.nginx_proxy import add_nginx_proxies
 from iarnet.analysis.passes.public_url_env import rewrite_nextjs_public_urls, set_public_url_env
 from iarnet.analysis.passes.sample_configs import copy_sample_configs
-from iarnet.analysis.passes.setup_hints import warn_about_admin_and_url_env
+from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_env
 from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
 from iarnet.analysis.passes.sql_init_scripts import add_sql_init_scripts
 from iarnet.analysis.passes.sqlite_volumes import persist_sqlite_files
@@ -55,7 +55,7 @@ from iarnet.analysis.passes.upload_volumes import persist_upload_dirs
 from iarnet.analysis.passes.volume_ownership import chown_dockerfile_volumes, chown_generated_image_volumes
 from iarnet.analysis.passes.worker_volumes import share_volumes_with_workers
 from iarnet.analysis.project_discovery import ProjectDetector, discover_projects
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.analysis.service_wiring import add_required_services, fill_database_credentials, inject_connection_env
 from iarnet.errors import InvalidComponent, NothingToRun
 from iarnet.models.analysis import Analysis, AnalysisWarning
@@ -64,7 +64,7 @@ from iarnet.sources.base import SourceTree
 
 DECLARATION_READERS: tuple[DeclarationReader, ...] = (
     IarnetYamlReader(), ComposeReader(), RenderBlueprintReader(), PaasConfigReader(), KamalReader(),
-    ProcfileReader(), KubernetesReader(), MetadataFileReader(), DockerfileReader()
+    ProcfileReader(), KubernetesReader(), PlatformMetadataReader(), DockerfileReader()
 )  # fmt: skip
 MAX_COMPONENTS = 200
 MAX_EVIDENCE = 5_000
@@ -80,17 +80,17 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     rewrite_kafka_listeners,  # Before connections are resolved: clients use the advertised port.
     adopt_hardcoded_credentials,  # Replaces the generated credentials, so it follows the passes that set them.
     add_sql_init_scripts,
-    proxy_localhost_api_calls,  # Before infer_edges, which refines the edges that this adds.
-    infer_edges,  # The next three passes follow these edges.
+    proxy_localhost_api_calls,  # Before infer_dependency_edges, which refines the edges that this adds.
+    infer_dependency_edges,  # The next three passes follow these edges.
     create_database_per_component,  # Chooses the database names that inject_connection_env uses.
-    match_mongodb_auth,  # Changes the credentials and URLs that inject_connection_env uses.
+    configure_mongodb_auth,  # Changes the credentials and URLs that inject_connection_env uses.
     # Environment variables. The first value wins, so specific sources come before generic defaults.
     inject_connection_env,
     rewrite_localhost_urls,  # Skips lines that mention a variable that is already set.
     add_api_proxies,  # Applies the configuration from proxy_localhost_api_calls.
     generate_secret_keys,
     fill_env_from_examples,
-    set_token_defaults,
+    set_auth_token_defaults,
     # Setup steps and persistent data.
     add_migration_step,
     chown_generated_image_volumes,  # Before volumes are added below; those passes create their own directories.
@@ -107,21 +107,21 @@ PASSES: tuple[Callable[[RepoFiles, AppDraft], None], ...] = (
     rewrite_nextjs_public_urls,  # Needs the values from set_public_url_env.
     add_dotenv_file,
     bind_all_interfaces,
-    link_miscased_paths,
+    symlink_case_mismatched_paths,
     chown_dockerfile_volumes,  # Inlines the repository's Dockerfile, which earlier passes would take as generated.
     # Warnings, then whatever is still unset.
-    warn_about_missing_files,
+    warn_about_missing_php_includes,
     warn_about_admin_and_url_env,  # Reports only variables that no earlier pass has set.
     configure_spring_cloud_clients,
-    publish_browser_api_ports,  # Marks the ports that apply_defaults publishes.
-    apply_defaults,  # Last: health checks, resources and publishing depend on the final commands and edges.
+    publish_browser_api_ports,  # Marks the ports that apply_component_defaults publishes.
+    apply_component_defaults,  # Last: health checks, resources and publishing depend on the final commands and edges.
 )
 """The passes that refine the detected components, in order. Each modifies the draft in place."""
 
 
 def analyze(
     tree: SourceTree,
-    ecosystems: Sequence[Ecosystem] = ECOSYSTEMS,
+    ecosystems: Sequence[EcosystemDetector] = ECOSYSTEMS,
     readers: Sequence[DeclarationReader] = DECLARATION_READERS,
 ) -> Analysis:
     """Analyze a source tree without running any of its code. The same tree always gives the same result.
@@ -135,7 +135,7 @@ def analyze(
         InvalidComponent: A declaration is invalid. The error includes the file and line.
         NothingToRun: No component was found.
     """
-    files = TreeFiles(tree)
+    files = CachedRepoFiles(tree)
     app = _detect_components(files, ecosystems, readers)
     for run_pass in PASSES:
         run_pass(files, app)
@@ -143,7 +143,7 @@ def analyze(
 
 
 def _detect_components(
-    files: TreeFiles, ecosystems: Sequence[Ecosystem], readers: Sequence[DeclarationReader]
+    files: CachedRepoFiles, ecosystems: Sequence[EcosystemDetector], readers: Sequence[DeclarationReader]
 ) -> AppDraft:
     """Find the components, from declarations and from the source code."""
     app = merge_declarations(files, readers)
@@ -156,12 +156,12 @@ def _detect_components(
     use_traefik_file_provider(files, app)
     enrich_components(files, detect_project, app)
     add_nginx_proxies(files, app)
-    assume_ports(files, app)
+    assign_default_ports(files, app)
     return app
 
 
 def _check_component_count(
-    app: AppDraft, ecosystems: Sequence[Ecosystem], readers: Sequence[DeclarationReader]
+    app: AppDraft, ecosystems: Sequence[EcosystemDetector], readers: Sequence[DeclarationReader]
 ) -> None:
     if not app.drafts:
         detectors = ", ".join([*(s.name for s in readers), *(e.name for e in ecosystems)])
@@ -177,7 +177,7 @@ def _check_component_count(
         )
 
 
-def _build_analysis(tree: str, files: TreeFiles, app: AppDraft) -> Analysis:
+def _build_analysis(tree: str, files: CachedRepoFiles, app: AppDraft) -> Analysis:
     components = tuple(_drop_privileged_capabilities(_validate_component(draft), draft) for draft in app.drafts)
     warnings = [*app.warnings, *(w for draft in app.drafts for w in draft.warnings)]
     if files.exhausted:

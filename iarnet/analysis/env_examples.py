@@ -4,10 +4,10 @@ import re
 from itertools import product
 from posixpath import join
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.declarations.interpolation import read_env_file
-from iarnet.analysis.draft import AppDraft, ComponentDraft
-from iarnet.analysis.generated_secrets import is_generatable_key, is_placeholder_value
+from iarnet.analysis.generated_secrets import is_generatable_secret_key, is_placeholder_value
 from iarnet.planning.public_urls import LOCALHOST_URL_PREFIX, PUBLIC_URL_VARIABLE
 
 _MAX_REQUIRED_ENV = 10
@@ -21,7 +21,7 @@ _DUMMY_DOMAIN = re.compile(r"://(?:[\w-]+\.)*(?:example\.\w+|[\w-]*your[\w-]*\.[
 
 def is_portable_env_value(name: str, value: str) -> bool:
     """Return whether an example value is valid in a deployment: not a localhost or dummy URL, and not a key."""
-    return not _LOCALHOST.search(value) and not _DUMMY_DOMAIN.search(value) and not is_generatable_key(name)
+    return not _LOCALHOST.search(value) and not _DUMMY_DOMAIN.search(value) and not is_generatable_secret_key(name)
 
 
 def is_usable_env_value(name: str, value: str) -> bool:

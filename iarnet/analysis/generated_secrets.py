@@ -7,10 +7,10 @@ because the operator chooses the domains.
 import re
 from collections import Counter
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.component_names import to_component_name
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.javascript_env_usage import find_allowed_hosts_env, find_signing_key_env
 from iarnet.models.container import ContainerFile
 
@@ -48,7 +48,7 @@ _NON_SIGNING_KEY = re.compile(r"ENCRYPT|SALT|PASS")
 """Keys that do not sign tokens. A cipher needs a key of a specific length."""
 
 
-def is_generatable_key(name: str) -> bool:
+def is_generatable_secret_key(name: str) -> bool:
     """Return whether an environment variable holds a signing or encryption key that can be generated."""
     return _GENERATABLE_KEY.fullmatch(_SECTION_PREFIX.sub("", name)) is not None
 
@@ -70,7 +70,7 @@ def fill_secret_file(file: ContainerFile) -> ContainerFile:
     left empty, as for a server without authentication. Any other file is returned unchanged.
     """
     words = set(re.split(r"[-_.]", file.name.lower()))
-    if is_generatable_key(file.name.upper().replace("-", "_")) or (
+    if is_generatable_secret_key(file.name.upper().replace("-", "_")) or (
         _PASSWORDS & words and not _EXTERNAL_SYSTEMS & words
     ):
         return file.model_copy(update={"secret": f"keys/{to_component_name(file.name)}"})
@@ -113,7 +113,7 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
         for name in {*draft.env_reads, *draft.env}:
             if draft.has_env(f"{name}_FILE"):
                 continue  # Images refuse to start if both NAME and NAME_FILE are set.
-            value, key = draft.env_value(name), is_generatable_key(name) or name in signing
+            value, key = draft.env_value(name), is_generatable_secret_key(name) or name in signing
             is_weak = value is not None and (
                 is_placeholder_value(value) or _GUESSABLE_KEY.fullmatch(value) is not None
             )

@@ -8,7 +8,7 @@ from iarnet.analysis import backing_services
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.directory_roles import find_manifests, is_auxiliary_dir
-from iarnet.analysis.ecosystems.manifests import get_string, read_json
+from iarnet.analysis.ecosystems.manifests import get_nested_string, read_json
 
 _MAX_DEPTH = 4
 _PROJECT_NAME_PATTERNS = {
@@ -102,7 +102,7 @@ def _project_names(files: RepoFiles) -> list[str]:
     found = (
         expression.search((files.text(name) or "")[:20_000]) for name, expression in _PROJECT_NAME_PATTERNS.items()
     )
-    json_names = (get_string(read_json(files, name), "name") for name in _JSON_MANIFESTS)
+    json_names = (get_nested_string(read_json(files, name), "name") for name in _JSON_MANIFESTS)
     return [
         *(match[1] for match in found if match),
         *(basename(name) for name in json_names if name),

@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterator
 from posixpath import basename
 
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import ComponentDraft
-from iarnet.analysis.ecosystems.manifests import find_matches, join_path
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path
 from iarnet.analysis.service_catalog import BackingService
 
 _CREDENTIAL_PARTS = {"USERNAME": "user", "PASSWORD": "password"}
@@ -146,7 +146,7 @@ def _config_entries(text: str, dash_replacement: str) -> Iterator[tuple[str, str
     A YAML parser is not used because it rejects Maven's `@name@` placeholders.
     """
     parents: list[tuple[int, str]] = []
-    for found in find_matches(_ENTRY, text):
+    for found in find_regex_matches(_ENTRY, text):
         depth = len(found[1])
         parents = [(indent, key) for indent, key in parents if indent < depth]
         key = ".".join([*(key for _, key in parents), found[2]])

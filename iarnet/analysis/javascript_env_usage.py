@@ -3,9 +3,9 @@
 import re
 from collections.abc import Iterator
 
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import ComponentDraft
-from iarnet.analysis.ecosystems.manifests import find_matches, list_source_files
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, list_source_files
 
 _SOURCE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".prisma")
 _ENV_READ = r"\s{0,40}(?:process\.env\.|Deno\.env\.get\([\"'])([A-Za-z_]\w{0,80})"
@@ -66,7 +66,7 @@ def _env_passed_indirectly(files: RepoFiles, draft: ComponentDraft, expression: 
     arguments = {
         name
         for text in _source_texts(files, draft, "mongoose", "MongoClient")
-        for found in find_matches(expression, text)
+        for found in find_regex_matches(expression, text)
         for name in found.groups()
     }
     names = {name.rpartition(".")[2] for name in arguments if name}
@@ -75,13 +75,13 @@ def _env_passed_indirectly(files: RepoFiles, draft: ComponentDraft, expression: 
     alternatives = "|".join(sorted(names))
     assignment = re.compile(rf"\b(?:{alternatives})[\"']?\s{{0,9}}[:=][^;,/\n]{{0,80}}?\bprocess\.env\.(\w{{1,80}})")
     texts = _source_texts(files, draft, "process.env.")
-    found = {match[1] for text in texts for match in find_matches(assignment, text)}
+    found = {match[1] for text in texts for match in find_regex_matches(assignment, text)}
     return frozenset(names | found) & draft.env_reads.keys()
 
 
 def _env_passed_directly(files: RepoFiles, draft: ComponentDraft, expression: re.Pattern[str]) -> frozenset[str]:
     texts = _source_texts(files, draft, ".env.", 'env("')
-    found = (match.groups() for text in texts for match in find_matches(expression, text))
+    found = (match.groups() for text in texts for match in find_regex_matches(expression, text))
     return frozenset(name for groups in found for name in groups if name) & draft.env_reads.keys()
 
 

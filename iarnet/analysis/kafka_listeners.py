@@ -5,8 +5,8 @@ Development setups advertise `localhost`, which clients in other containers cann
 
 import re
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 
 _ADVERTISED_LISTENER_ENV = (
     "KAFKA_ADVERTISED_LISTENERS",

@@ -9,14 +9,14 @@ from posixpath import basename, dirname
 
 from pydantic import ValidationError
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import find_service_by_image
-from iarnet.analysis.base import DeclarationReader, DeclaredComponent, Ecosystem, ProjectProfile, RepoFiles
+from iarnet.analysis.base import DeclarationReader, DeclaredComponent, EcosystemDetector, ProjectProfile, RepoFiles
 from iarnet.analysis.component_names import make_unique_name, name_from_directory, to_component_name
 from iarnet.analysis.declaration_merge import to_component_draft, to_edge_evidence
-from iarnet.analysis.declarations.compose.dependencies import is_usable_alias
+from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alias
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, find_manifests, has_manifest, rank_auxiliary_dir
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.shell_script import extract_script_command
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.analysis.ecosystems.start_commands import split_command as words_of
@@ -31,7 +31,7 @@ _WORKSPACE_FILES = ("pnpm-workspace.yaml", "turbo.json", "nx.json", "lerna.json"
 class ProjectDetector:
     """Runs the ecosystems on a directory in order of priority, caching by directory and start command."""
 
-    def __init__(self, files: RepoFiles, ecosystems: Sequence[Ecosystem]) -> None:
+    def __init__(self, files: RepoFiles, ecosystems: Sequence[EcosystemDetector]) -> None:
         self._files = files
         self._ecosystems = ecosystems
         self._cache: dict[tuple[str, str | None], ProjectProfile | None] = {}
@@ -77,7 +77,7 @@ class ProjectDetector:
             return None
         return replace(own, start_command=start, ports=(), health=None, generated_dockerfile=None)
 
-    def _ordered_ecosystems(self, root: str, start: str | None) -> Sequence[Ecosystem]:
+    def _ordered_ecosystems(self, root: str, start: str | None) -> Sequence[EcosystemDetector]:
         """Order the ecosystems: first the one that owns the command's tool, else the one that detects a project."""
         if not start:
             return self._ecosystems
@@ -86,7 +86,7 @@ class ProjectDetector:
             owner = own.ecosystem
         return sorted(self._ecosystems, key=lambda ecosystem: ecosystem.name != owner)
 
-    def _run_ecosystem(self, ecosystem: Ecosystem, root: str, start: str | None) -> ProjectProfile | None:
+    def _run_ecosystem(self, ecosystem: EcosystemDetector, root: str, start: str | None) -> ProjectProfile | None:
         try:
             profile = ecosystem.detect(self._files, root, start)
         except ValidationError as error:
@@ -209,7 +209,7 @@ def _add_image(app: AppDraft, detector: str, component: DeclaredComponent) -> No
         _add_draft(app, to_component_draft(component, detector))
         return
     names = (*known.facts.get("aliases", ()), component.name, *component.facts.get("aliases", ()))
-    if aliases := tuple(name for name in dict.fromkeys(names) if is_usable_alias(name, app.names())):
+    if aliases := tuple(name for name in dict.fromkeys(names) if is_valid_host_alias(name, app.names())):
         known.facts["aliases"] = aliases
 
 

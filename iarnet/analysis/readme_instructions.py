@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.component_names import word_set
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 
@@ -21,12 +21,12 @@ _LIST_ITEM = re.compile(r"^\s{0,40}-\s{1,9}[\"']?([^\s:\"']{1,200}:[^\s\"']{1,20
 _OPTION_WITHOUT_ARGUMENT = re.compile(
     r"-[ditP]+|--[\w-]+=.*|--(?:rm|detach|interactive|tty|init|privileged|read-only|publish-all)"
 )
-_VOLUME_OPTIONS, _PORT_OPTIONS = word_set("-v --volume"), word_set("-p --publish")
+_VOLUME_OPTIONS, _PORT_OPTIONS = split_into_word_set("-v --volume"), split_into_word_set("-p --publish")
 _LOCALHOST_URL = re.compile(r"https?://(?:localhost|127\.0\.0\.1|0\.0\.0\.0):([1-9]\d{1,4})(?!\d)")
 
 
 @dataclass(frozen=True)
-class RunInstructions:
+class ReadmeRunInstructions:
     """How a README says to run an image.
 
     Attributes:
@@ -42,19 +42,19 @@ class RunInstructions:
     file: str = ""
 
 
-def find_run_instructions(files: RepoFiles, root: str, component: str) -> RunInstructions:
+def find_readme_run_instructions(files: RepoFiles, root: str, component: str) -> ReadmeRunInstructions:
     """Return the README's first instructions for the image built from `root`; empty if there are none."""
     name = next((name for name in sorted(list_file_names(files, root)) if name.lower().startswith("readme")), "")
     text = (files.text(join_path(root, name)) or "")[:_MAX_README_LENGTH] if name else ""
     for image, found in (*_parse_docker_run(text), *_parse_compose_blocks(text)):
         if find_image_source_dir(files, image, component) == root:
-            return RunInstructions(
+            return ReadmeRunInstructions(
                 _mounted_directories(found.mount_paths), found.ports, found.arguments, join_path(root, name)
             )
-    return RunInstructions()
+    return ReadmeRunInstructions()
 
 
-def _parse_docker_run(text: str) -> Iterator[tuple[str, RunInstructions]]:
+def _parse_docker_run(text: str) -> Iterator[tuple[str, ReadmeRunInstructions]]:
     for found in _DOCKER_RUN.finditer(text):
         try:
             tokens = shlex.split(
@@ -76,15 +76,18 @@ def _parse_docker_run(text: str) -> Iterator[tuple[str, RunInstructions]]:
             mounts = tuple(value for name, value in options if name in _VOLUME_OPTIONS)
             ports = tuple(value for name, value in options if name in _PORT_OPTIONS)
             arguments = tuple(tokens[1:]) if all(re.fullmatch(r"[\w./:=-]+", word) for word in tokens[1:]) else ()
-            yield tokens[0], RunInstructions(mounts, _container_ports(ports), arguments)
+            yield tokens[0], ReadmeRunInstructions(mounts, _container_ports(ports), arguments)
 
 
-def _parse_compose_blocks(text: str) -> Iterator[tuple[str, RunInstructions]]:
+def _parse_compose_blocks(text: str) -> Iterator[tuple[str, ReadmeRunInstructions]]:
     """Yield instructions from YAML blocks with exactly one image; with several, mounts are ambiguous."""
     for block in _YAML_BLOCK.findall(text):
         images, items = _IMAGE.findall(block), _LIST_ITEM.findall(block)
         if len(images) == 1:
-            yield images[0], RunInstructions(tuple(item for item in items if ":/" in item), _container_ports(items))
+            yield (
+                images[0],
+                ReadmeRunInstructions(tuple(item for item in items if ":/" in item), _container_ports(items)),
+            )
 
 
 def _container_ports(mappings: tuple[str, ...] | list[str]) -> tuple[int, ...]:

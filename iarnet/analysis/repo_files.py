@@ -8,7 +8,7 @@ from operator import methodcaller
 from typing import Any
 
 from iarnet.analysis.base import CachedT, GrepMatch
-from iarnet.analysis.component_names import word_set
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.path_index import PathIndex
 from iarnet.sources.base import SourceTree
 
@@ -20,14 +20,14 @@ GREP_FILES = 2_000
 READ_BUDGET = 64_000_000
 DEPTH_LIMIT = 12
 
-IGNORED_DIRS = word_set(
+IGNORED_DIRS = split_into_word_set(
     "node_modules bower_components vendor third_party .git .hg .svn dist build out target .venv venv .tox .nox "
     "__pycache__ .mypy_cache .pytest_cache .ruff_cache site-packages .next .nuxt .svelte-kit .output .turbo .cache "
     ".gradle .mvn .idea .vscode coverage testdata __tests__ __mocks__ .terraform"
 )
 
 
-class TreeFiles:
+class CachedRepoFiles:
     """A `RepoFiles` implementation backed by a source tree.
 
     `exhausted` is set once the byte budget is spent and a later read has returned nothing.

@@ -3,8 +3,8 @@
 import re
 
 from iarnet.analysis import backing_services
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.draft import ComponentDraft
+from iarnet.analysis.app_draft import ComponentDraft
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.service_catalog import BACKING_SERVICES, EMBEDDED_JAVA_DATABASES, BackingService
 
 
@@ -42,7 +42,7 @@ def detect_required_services(
         found.setdefault(service.key, (service, "depends on its driver"))
     if _needs_celery_broker(draft) and not found.keys() & _BROKERS:
         key = next((name for name in sorted(_BROKERS) if name in present), "rabbitmq")
-        found[key] = (backing_services.get_service(key), "uses Celery, which needs a broker")
+        found[key] = (backing_services.get_backing_service(key), "uses Celery, which needs a broker")
     return [
         found[service.key] for service in BACKING_SERVICES if service.key in found and service.key not in optional
     ]
@@ -59,21 +59,23 @@ def _optional_services(draft: ComponentDraft, drivers: set[str]) -> set[str]:
         for name in optional_env & draft.env_reads.keys()
         if (service := backing_services.find_service_by_env(name))
     }
-    return {key for key in named & drivers if key != "mongo" and backing_services.get_service(key).family != "sql"}
+    return {
+        key for key in named & drivers if key != "mongo" and backing_services.get_backing_service(key).family != "sql"
+    }
 
 
 def has_only_neon_drivers(draft: ComponentDraft) -> bool:
     """Return whether all of a component's PostgreSQL drivers can connect only to Neon's hosted service."""
     return (
         bool(draft.dependencies & _NEON_DRIVERS)
-        and not draft.dependencies & backing_services.get_service("postgres").drivers - _NEON_DRIVERS
+        and not draft.dependencies & backing_services.get_backing_service("postgres").drivers - _NEON_DRIVERS
     )
 
 
-_NEON_DRIVERS = word_set("@neondatabase/serverless @vercel/postgres")
+_NEON_DRIVERS = split_into_word_set("@neondatabase/serverless @vercel/postgres")
 _BROKERS = frozenset({"redis", "rabbitmq"})
 _MANY_DRIVERS, _MANY_SQL_DRIVERS = 5, 3
-SQLITE_DRIVERS = word_set(
+SQLITE_DRIVERS = split_into_word_set(
     "github.com/mattn/go-sqlite3 modernc.org/sqlite gorm.io/driver/sqlite github.com/glebarez/sqlite "
     "github.com/glebarez/go-sqlite sqlite3 better-sqlite3"
 )

@@ -6,7 +6,7 @@ directory to an unprivileged user.
 
 from dataclasses import dataclass
 
-from iarnet.analysis.component_names import word_set
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.models.component import ComponentKind
 
 _PRIVILEGE_DROP_CAPABILITIES = ("CHOWN", "DAC_OVERRIDE", "FOWNER", "SETGID", "SETUID")
@@ -56,7 +56,7 @@ BACKING_SERVICES = (
         images=("postgres", "postgis", "pgvector", "timescaledb", "timescaledb-ha", "postgresql"),
         port=5432,
         scheme="postgresql",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "psycopg2 psycopg2-binary psycopg psycopg-binary psycopg-c asyncpg pg8000 aiopg pg pg-promise postgres "
             "pg-native slonik @vercel/postgres github.com/lib/pq github.com/jackc/pgx gorm.io/driver/postgres "
             "github.com/go-pg/pg org.postgresql:postgresql postgresql r2dbc-postgresql quarkus-jdbc-postgresql "
@@ -76,7 +76,7 @@ BACKING_SERVICES = (
         images=("mysql", "mariadb", "percona", "mysql-server"),
         port=3306,
         scheme="mysql",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "mysql mysql2 mysqlclient pymysql aiomysql asyncmy mysql-connector-python mariadb "
             "github.com/go-sql-driver/mysql gorm.io/driver/mysql mysql-connector-java mysql-connector-j "
             "mariadb-java-client quarkus-jdbc-mysql quarkus-jdbc-mariadb quarkus-reactive-mysql-client "
@@ -97,7 +97,7 @@ BACKING_SERVICES = (
         images=("redis", "valkey", "redis-stack", "redis-stack-server", "redismod", "keydb", "dragonfly"),
         port=6379,
         scheme="redis",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "redis ioredis hiredis aioredis connect-redis django-redis rq bull bullmq bee-queue flask-redis arq "
             "@redis/client github.com/redis/go-redis github.com/go-redis/redis github.com/gomodule/redigo "
             "github.com/hibiken/asynq spring-boot-starter-data-redis spring-boot-starter-data-redis-reactive jedis "
@@ -118,7 +118,7 @@ BACKING_SERVICES = (
         images=("rabbitmq",),
         port=5672,
         scheme="amqp",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "pika aio-pika amqplib amqp-connection-manager github.com/rabbitmq/amqp091-go github.com/streadway/amqp "
             "spring-boot-starter-amqp spring-rabbit amqp-client bunny celery[rabbitmq] lapin rabbitmq.client "
             "masstransit.rabbitmq php-amqplib/php-amqplib ext-amqp broadway_rabbitmq sneakers "
@@ -138,7 +138,7 @@ BACKING_SERVICES = (
         images=("mongo", "mongodb", "mongodb-community-server"),
         port=27017,
         scheme="mongodb",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "pymongo motor mongoengine beanie mongodb mongoose go.mongodb.org/mongo-driver mongodb-driver-sync "
             "spring-boot-starter-data-mongodb spring-boot-starter-data-mongodb-reactive quarkus-mongodb-client "
             "micronaut-mongo-reactive micronaut-mongo-sync "
@@ -157,7 +157,7 @@ BACKING_SERVICES = (
         images=("nats",),
         port=4222,
         scheme="nats",
-        drivers=word_set("nats-py nats github.com/nats-io/nats.go jnats"),
+        drivers=split_into_word_set("nats-py nats github.com/nats-io/nats.go jnats"),
         prefixes="NATS",
         unique_prefixes="NATS",
         conventional_env=("NATS_URL",),
@@ -171,7 +171,7 @@ BACKING_SERVICES = (
         images=("memcached",),
         port=11211,
         scheme="memcached",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "pymemcache python-memcached pylibmc memjs memcached github.com/bradfitz/gomemcache dalli "
             "enyimmemcachedcore ext-memcached"
         ),
@@ -188,7 +188,7 @@ BACKING_SERVICES = (
         images=("mssql", "mssql/server", "mssql-server", "mssql-server-linux", "azure-sql-edge"),
         port=1433,
         scheme="sqlserver",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "mssql tedious pymssql mssql-django mssql-jdbc spring-boot-starter-jdbc-mssql quarkus-jdbc-mssql "
             "r2dbc-mssql microsoft.data.sqlclient system.data.sqlclient microsoft.entityframeworkcore.sqlserver "
             "github.com/microsoft/go-mssqldb github.com/denisenkom/go-mssqldb gorm.io/driver/sqlserver tiberius "
@@ -209,7 +209,7 @@ BACKING_SERVICES = (
         images=("kafka", "cp-kafka", "kafka-native", "redpanda"),
         port=9092,
         scheme="kafka",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "kafkajs node-rdkafka kafka-node @confluentinc/kafka-javascript kafka-python kafka-python-ng aiokafka "
             "confluent-kafka faust faust-streaming github.com/segmentio/kafka-go github.com/ibm/sarama "
             "github.com/shopify/sarama github.com/confluentinc/confluent-kafka-go github.com/twmb/franz-go "
@@ -231,7 +231,7 @@ BACKING_SERVICES = (
         images=("elasticsearch",),
         port=9200,
         scheme="http",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "elasticsearch elasticsearch-dsl elasticsearch7 elasticsearch8 django-elasticsearch-dsl "
             "@elastic/elasticsearch @nestjs/elasticsearch github.com/elastic/go-elasticsearch "
             "github.com/olivere/elastic spring-boot-starter-data-elasticsearch elasticsearch-java "
@@ -253,7 +253,7 @@ BACKING_SERVICES = (
         images=("opensearch",),
         port=9200,
         scheme="http",
-        drivers=word_set(
+        drivers=split_into_word_set(
             "opensearch-py opensearch-dsl @opensearch-project/opensearch opensearch-java opensearch-rest-client "
             "github.com/opensearch-project/opensearch-go opensearch.client opensearch-project/opensearch-php "
             "opensearch-ruby opensearch"
@@ -272,7 +272,9 @@ BACKING_SERVICES = (
         images=("minio",),
         port=9000,
         scheme="http",
-        drivers=word_set("minio github.com/minio/minio-go nestjs-minio-client quarkus-minio django-minio-storage"),
+        drivers=split_into_word_set(
+            "minio github.com/minio/minio-go nestjs-minio-client quarkus-minio django-minio-storage"
+        ),
         prefixes="MINIO|S3",
         unique_prefixes="MINIO",
         conventional_env=("MINIO_ENDPOINT", "MINIO_ACCESS_KEY", "MINIO_SECRET_KEY"),

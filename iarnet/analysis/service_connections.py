@@ -4,9 +4,9 @@ import re
 from dataclasses import dataclass
 from urllib.parse import quote
 
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import ComponentDraft
 from iarnet.analysis.java_connection_env import (
     find_java_url_scheme,
     get_java_connection_env,

@@ -4,12 +4,17 @@ import re
 from dataclasses import replace
 
 from iarnet.analysis import backing_services, dotnet_appsettings
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import make_unique_name
 from iarnet.analysis.database_credentials import set_database_credentials
-from iarnet.analysis.dependency_edges import EnvReference, find_env_references, is_browser_env, points_to_host
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.dependency_edges import (
+    ComponentEnvReference,
+    env_points_to_host,
+    find_env_references,
+    is_browser_env,
+)
 from iarnet.analysis.required_services import SQLITE_DRIVERS, detect_required_services, has_only_neon_drivers
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.analysis.service_connections import (
@@ -61,7 +66,7 @@ def _expects_local_database(draft: ComponentDraft, service: BackingService, pres
     """
     if draft.dependencies & SQLITE_DRIVERS:
         return False
-    declared = any(backing_services.get_service(key).kind == "database" for key in present)
+    declared = any(backing_services.get_backing_service(key).kind == "database" for key in present)
     prefixes = service.unique_prefixes if declared else service.prefixes
     addresses = [
         v
@@ -116,7 +121,9 @@ def inject_connection_env(files: RepoFiles, app: AppDraft) -> None:
         source, target = app.get(edge.from_), app.get(edge.to)
         if source is None or target is None:
             continue
-        already_set = any(points_to_host(name, variable.value, target.name) for name, variable in source.env.items())
+        already_set = any(
+            env_points_to_host(name, variable.value, target.name) for name, variable in source.env.items()
+        )
         conventional = not already_set and (source.root is not None or app.declared_by != "compose")
         if target.service:
             _inject_service_env(files, source, target, conventional)
@@ -133,8 +140,11 @@ def inject_connection_env(files: RepoFiles, app: AppDraft) -> None:
 def _new_service_draft(app: AppDraft, client: ComponentDraft, service: BackingService, reason: str) -> ComponentDraft:
     draft = ComponentDraft(make_unique_name(service.key, app.names()), service=service, inferred=True)
     image = _MARIADB_IMAGE if service.key == "mysql" and _needs_legacy_mysql_auth(client) else service.image
-    draft.facts = {"image": image, **backing_services.build_service_facts(service, image, _DEFAULT_POSTGRES_ENV)}
-    for variable in backing_services.build_initial_env(service, draft.name):
+    draft.facts = {
+        "image": image,
+        **backing_services.build_service_component_fields(service, image, _DEFAULT_POSTGRES_ENV),
+    }
+    for variable in backing_services.build_service_init_env(service, draft.name):
         secret = f"{draft.name}/{variable.secret}" if variable.secret else None
         draft.env[variable.name] = variable.model_copy(update={"secret": secret})
     origin = next((e for e in client.evidence if e.fact == f"{client.name}.dependencies"), None) or next(
@@ -258,7 +268,7 @@ def _inject_declared_bindings(files: RepoFiles, app: AppDraft, source: Component
             value = format_connection_value(files, source, conn, name, part)
             source.set_default_env(name, value, conn.secret if value and "{secret}" in value else None)
         elif target and target.port:
-            _set_reference(source, target, EnvReference(name, target.name, part))
+            _set_reference(source, target, ComponentEnvReference(name, target.name, part))
 
 
 def _inject_component_url(app: AppDraft, source: ComponentDraft, target: ComponentDraft, conventional: bool) -> None:
@@ -271,7 +281,7 @@ def _inject_component_url(app: AppDraft, source: ComponentDraft, target: Compone
         )
 
 
-def _set_reference(source: ComponentDraft, target: ComponentDraft, reference: EnvReference) -> None:
+def _set_reference(source: ComponentDraft, target: ComponentDraft, reference: ComponentEnvReference) -> None:
     """Set a variable that refers to another component.
 
     A browser variable needs a public URL, which is not known yet, unless the site's own image proxies the API.

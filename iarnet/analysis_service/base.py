@@ -28,7 +28,7 @@ ANALYZER_FALLBACK_WARNING = "analyzer-failed"
 
 
 @cache
-def analyzer_digest() -> str:
+def analyzer_source_digest() -> str:
     """Return a digest of the built-in analyzer's source code, which changes whenever its results may change."""
     digest = hashlib.sha256()
     for path in sorted(Path(iarnet.analysis.__path__[0]).rglob("*.py")):
@@ -38,9 +38,9 @@ def analyzer_digest() -> str:
 
 def is_analysis_current(analysis: Analysis) -> bool:
     """Return whether this version of the analyzer produced the analysis. A newer version may detect more."""
-    return analysis.analyzer_digest == analyzer_digest()
+    return analysis.analyzer_digest == analyzer_source_digest()
 
 
-def is_analysis_final(analysis: Analysis) -> bool:
+def is_analysis_reusable(analysis: Analysis) -> bool:
     """Return whether repeating the analysis would give the same result, that is, it is not a fallback result."""
     return all(warning.code != ANALYZER_FALLBACK_WARNING for warning in analysis.warnings)

@@ -11,7 +11,7 @@ import structlog
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.analysis_service import response_parser
 from iarnet.analysis_service.base import ANALYZER_FALLBACK_WARNING, Analyzer
-from iarnet.analysis_service.temp_dirs import TempDirectories, extract_tree
+from iarnet.analysis_service.temp_dirs import TempDirectories, extract_git_tree
 from iarnet.errors import IarnetError, InvalidInput, NodeUnreachable
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.sources.base import SourceStore
@@ -67,7 +67,7 @@ class ExternalAnalyzer:
         from iarnet.analysis_service import proto_mapping
 
         async with self.temp_dirs.create() as checkout:
-            await extract_tree(self.sources, app, tree, subdir, checkout)
+            await extract_git_tree(self.sources, app, tree, subdir, checkout)
             encoded = await self._call(
                 proto_mapping.ANALYZE_CODE_METHOD, proto_mapping.encode_analysis_request(str(checkout))
             )

@@ -42,7 +42,7 @@ class TempDirectories:
         return Path(tempfile.mkdtemp(dir=self._directory))
 
 
-async def extract_tree(sources: SourceStore, app: str, tree: str, subdir: str, destination: Path) -> None:
+async def extract_git_tree(sources: SourceStore, app: str, tree: str, subdir: str, destination: Path) -> None:
     """Extract a directory of a Git tree into `destination`. No symbolic link points outside it.
 
     Raises:

@@ -6,7 +6,7 @@ from typing import Protocol
 from iarnet.models.image import BuildRequest, BuildResult
 
 
-class Builder(Protocol):
+class ImageBuilder(Protocol):
     """Builds container images from an application's source tree."""
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:

@@ -12,8 +12,8 @@ from typing import IO, Any
 import docker
 from docker import auth
 
-from iarnet.docker_engine.client import connect_engine
-from iarnet.docker_engine.raw_requests import open_stream, read_json_messages
+from iarnet.docker_engine.client import connect_docker_engine
+from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from iarnet.docker_engine.stream import BlockingStream
 
 _BUILDKIT_VERSION = "2"
@@ -56,12 +56,12 @@ async def run_build(
     def start(client: docker.APIClient) -> BlockingStream[Any]:
         headers = {"Content-Type": "application/tar", **_registry_headers()}
         body = _read_context(context, aborted)
-        return open_stream(
+        return open_engine_stream(
             client, "POST", "/build", read_json_messages, strict=True, params=params, headers=headers, data=body
         )
 
     async with (
-        connect_engine(url) as engine,
+        connect_docker_engine(url) as engine,
         aclosing(engine.stream(start, max_buffered=_MAX_BUFFERED_MESSAGES)) as messages,
     ):
         try:

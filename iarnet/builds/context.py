@@ -28,7 +28,7 @@ def parse_dockerignore(text: str) -> list[str]:
     return [_normalize_pattern(line) for line in lines if line and not line.startswith("#") and line != "!"]
 
 
-def copy_source_exceptions(dockerfile: str) -> list[str]:
+def dockerignore_exceptions_for_copy(dockerfile: str) -> list[str]:
     """Return `!` patterns that re-include the paths that a generated Dockerfile copies by name.
 
     The repository's `.dockerignore` was written for another Dockerfile, which may not need these paths. An invalid

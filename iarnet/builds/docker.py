@@ -14,16 +14,16 @@ from iarnet.builds.build_log import BuildLog
 from iarnet.builds.buildkit import run_build
 from iarnet.builds.context import (
     CONTEXT_DOCKERFILE,
-    copy_source_exceptions,
+    dockerignore_exceptions_for_copy,
     git_stub_files,
     parse_dockerignore,
     write_build_context,
 )
-from iarnet.builds.dockerfile_compat import AdaptedDockerfile, StagePreamble, adapt_dockerfile
+from iarnet.builds.dockerfile_compat import AdaptedDockerfile, DockerfileStagePreamble, adapt_dockerfile_for_engine
 from iarnet.builds.errors import build_failed_error, build_rejected_error, dockerfile_location
+from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except
 from iarnet.builds.image_tags import hash_build_inputs, image_name
-from iarnet.builds.overlay import ignore_all_except, overlay_build
-from iarnet.docker_engine.client import connect_engine
+from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
@@ -48,7 +48,7 @@ _PROXY_VARIABLES = ("HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy")
 
 @trace_methods("builds", "build")
 class DockerBuilder:
-    """A `Builder` that uses a Docker engine, and the `ImageSource` of the images that it has built.
+    """An `ImageBuilder` that uses a Docker engine, and the `ImageSource` of the images that it has built.
 
     Args:
         url: Engine URL, `unix://...` or `tcp://...`.
@@ -126,13 +126,13 @@ class DockerBuilder:
                 where=image,
                 hint="Deploy the application to build it.",
             )
-        async with connect_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
+        async with connect_docker_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
             async for chunk in chunks:
                 yield chunk
 
     async def remove_images(self, app: str) -> None:
         """Remove the images labeled with the application, except those that a container uses."""
-        async with connect_engine(self._url) as engine:
+        async with connect_docker_engine(self._url) as engine:
             for name in await engine.query(lambda c: _list_image_names(c, app)):
                 with suppress(ImageUnavailable, Conflict):
                     await engine.call(lambda c, name=name: c.remove_image(name))  # type: ignore[misc]
@@ -144,7 +144,7 @@ class DockerBuilder:
         directory = await asyncio.to_thread(tree.subtree, request.subdir) if request.subdir else tree
         base_image = await asyncio.to_thread(self.image_name_for, request.app, directory, without_overlay)
         await self.build(request.model_copy(update={"build": without_overlay, "image": base_image}), on_line)
-        return request.model_copy(update={"build": overlay_build(base_image, request.build)})
+        return request.model_copy(update={"build": create_file_overlay_build(base_image, request.build)})
 
     async def _build_with_timeout(self, request: BuildRequest, log: BuildLog) -> None:
         try:
@@ -200,7 +200,7 @@ class DockerBuilder:
 
     async def _try_pull(self, image: str) -> None:
         try:
-            async with connect_engine(self._url) as engine:
+            async with connect_docker_engine(self._url) as engine:
                 await engine.query(lambda c: c.pull(image))
         except ProviderUnavailable:
             raise
@@ -215,10 +215,10 @@ class DockerBuilder:
             )
         tree = await self._sources.tree(request.app, request.tree)
         text, ignore = await asyncio.to_thread(_read_dockerfile, tree, request)
-        preamble = StagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None
+        preamble = DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None
         args = self._args | request.build.args
         where = dockerfile_location(request)
-        return adapt_dockerfile(
+        return adapt_dockerfile_for_engine(
             text, where=where, args=args, base_images=self._base_images, preamble=preamble
         ), ignore
 
@@ -245,7 +245,7 @@ class DockerBuilder:
         context.seek(0)
 
     async def _inspect(self, image: str) -> dict[str, Any] | None:
-        async with connect_engine(self._url) as engine:
+        async with connect_docker_engine(self._url) as engine:
             return await engine.inspect_image(image)
 
 
@@ -269,7 +269,9 @@ def _read_dockerfile(tree: SourceTree, request: BuildRequest) -> tuple[str, list
         else _read_text(root, posixpath.join(build.context, ".dockerignore"))
     )
     patterns = parse_dockerignore(ignore or "")
-    return text, patterns + (copy_source_exceptions(text) if patterns and build.dockerfile_inline is not None else [])
+    return text, patterns + (
+        dockerignore_exceptions_for_copy(text) if patterns and build.dockerfile_inline is not None else []
+    )
 
 
 def _read_text(tree: SourceTree, path: str) -> str | None:

@@ -54,7 +54,7 @@ class AdaptedDockerfile:
 
 
 @dataclass(frozen=True)
-class StagePreamble:
+class DockerfileStagePreamble:
     """A context file to copy into every stage, and build-time variables that are set to its path."""
 
     file: str
@@ -67,13 +67,13 @@ class StagePreamble:
         return f"COPY {self.file} {self.target}\n{args}" if copy else args
 
 
-def adapt_dockerfile(
+def adapt_dockerfile_for_engine(
     text: str,
     *,
     where: str,
     args: Mapping[str, str],
     base_images: Mapping[str, str],
-    preamble: StagePreamble | None = None,
+    preamble: DockerfileStagePreamble | None = None,
 ) -> AdaptedDockerfile:
     """Rewrite a Dockerfile for the engine, apply base image overrides and start each stage with `preamble`.
 
@@ -130,7 +130,11 @@ class _Adapter:
     """Rewrites the instructions of one Dockerfile in order, tracking its arguments and stages."""
 
     def __init__(
-        self, where: str, args: Mapping[str, str], base_images: Mapping[str, str], preamble: StagePreamble | None
+        self,
+        where: str,
+        args: Mapping[str, str],
+        base_images: Mapping[str, str],
+        preamble: DockerfileStagePreamble | None,
     ) -> None:
         self._where, self._args, self._base_images, self._preamble = where, args, base_images, preamble
         self._global_args: dict[str, str] = {}

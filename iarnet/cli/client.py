@@ -140,13 +140,13 @@ def _raise_for_error(response: httpx.Response) -> None:
     if not response.is_error:
         return
     try:
-        raise error_from_problem(response.json())
+        raise error_from_problem_details(response.json())
     except (ValueError, AttributeError) as error:
         text = f"The server is not an IARNet node: it returned {response.status_code} {response.reason_phrase}."
         raise InvalidInput(text, where=str(response.url), hint="Check --server.") from error
 
 
-def error_from_problem(data: dict[str, Any]) -> IarnetError:
+def error_from_problem_details(data: dict[str, Any]) -> IarnetError:
     """Convert a problem+json document to the error that it describes."""
     message = data.get("detail") or data.get("title") or ""
     part, _, field = str(data.get("where") or "").partition(".")
@@ -178,6 +178,6 @@ def _parse_events(lines: Iterator[str]) -> Iterator[tuple[str, Any]]:
             data += value
         elif not line and data:
             if name == "error":
-                raise error_from_problem(json.loads(data))
+                raise error_from_problem_details(json.loads(data))
             yield name, json.loads(data)
             name, data = "message", ""

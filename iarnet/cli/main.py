@@ -40,7 +40,7 @@ HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "analyze", "plan", "retry", "rollback", "cancel"),
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "secrets"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
-    "Traffic": ("domains", "routes", "endpoints", "authority"),
+    "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": ("up", "api", "worker", "providers", "reconcile", "doctor", "config", "version"),
 }
 
@@ -163,7 +163,7 @@ def _build_app() -> typer.Typer:
         "why": apps.explain_placement,
         "replay": node.replay_run,
         "endpoints": traffic.list_endpoints,
-        "authority": ca.print_ca_certificate,
+        "ca": ca.print_ca_certificate,
         "up": node.start_node,
         "api": node.start_api_server,
         "worker": node.start_worker,

@@ -58,11 +58,11 @@ class ConsoleOutput:
 
     def print_text(self, text: str, style: str = "") -> None:
         """Print text to stdout."""
-        self.out.print(Text(sanitize_text(text), style=style))
+        self.out.print(Text(replace_control_characters(text), style=style))
 
     def print_note(self, text: str, style: str = "") -> None:
         """Print a message to stderr."""
-        self.err.print(Text(sanitize_text(text), style=style))
+        self.err.print(Text(replace_control_characters(text), style=style))
 
     def print_table(self, columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> None:
         """Print a table to stdout."""
@@ -73,8 +73,10 @@ class ConsoleOutput:
         if self.json:
             sys.stderr.write(json.dumps({"error": error.details()}, ensure_ascii=False) + "\n")
             return
-        headline = prefix_component(error.component, error.message)
-        self.err.print(Text.assemble(("error: ", "bold red"), sanitize_text(headline), (f"  [{error.code}]", "dim")))
+        headline = prefix_with_component_name(error.component, error.message)
+        self.err.print(
+            Text.assemble(("error: ", "bold red"), replace_control_characters(headline), (f"  [{error.code}]", "dim"))
+        )
         if error.where and error.where not in headline:
             self.print_note(f"  where: {error.where}")
         if error.hint:
@@ -99,16 +101,18 @@ def build_table(columns: Sequence[str], rows: Iterable[Sequence[Any]]) -> Table:
     for column in columns:
         result.add_column(column, overflow="fold")
     for row in rows:
-        result.add_row(*(cell if isinstance(cell, Text) else Text(sanitize_text(str(cell))) for cell in row))
+        result.add_row(
+            *(cell if isinstance(cell, Text) else Text(replace_control_characters(str(cell))) for cell in row)
+        )
     return result
 
 
-def prefix_component(component: str, message: str) -> str:
+def prefix_with_component_name(component: str, message: str) -> str:
     """Prefix a message with the component's name, unless it already starts with it."""
     return message if message.startswith(component) else f"{component}: {message}"
 
 
-def style_status(status: str) -> Text:
+def colorize_status(status: str) -> Text:
     """Return a status in its standard color."""
     return Text(status, style=next((style for style, names in _STATUS_STYLES.items() if status in names), ""))
 
@@ -122,6 +126,6 @@ def _to_jsonable(value: Any) -> Any:
     return [_to_jsonable(item) for item in value] if isinstance(value, (list, tuple)) else value
 
 
-def sanitize_text(text: str) -> str:
+def replace_control_characters(text: str) -> str:
     """Replace control characters, so that container output can't inject terminal escape sequences."""
     return "".join(c if c.isprintable() or c in "\n\t" else "\ufffd" for c in text)

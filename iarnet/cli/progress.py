@@ -11,7 +11,7 @@ from rich.console import Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from iarnet.cli.output import ConsoleOutput, build_table, sanitize_text, style_status
+from iarnet.cli.output import ConsoleOutput, build_table, colorize_status, replace_control_characters
 from iarnet.cli.session import CliSession
 from iarnet.errors import Cancelled, IarnetError, NodeUnreachable, error_from_details
 
@@ -126,7 +126,7 @@ class ProgressRenderer:
 
 
 @dataclass
-class LineRenderer(ProgressRenderer):
+class LineProgressRenderer(ProgressRenderer):
     """Renderer that prints one line per state change."""
 
     output: ConsoleOutput
@@ -163,20 +163,20 @@ class LiveTableRenderer(ProgressRenderer):
 
     def __rich__(self) -> RenderableType:
         rows = [
-            (r["component"], style_status(r["phase"]), r["provider_id"], _format_detail(r))
+            (r["component"], colorize_status(r["phase"]), r["provider_id"], _format_detail(r))
             for r in self.progress["components"]
         ]
         elapsed = f"  {time.monotonic() - self.started:.0f} s"
         head = Text.assemble(
-            (self.title, "bold"), "  ", style_status(self.progress["status"]), (elapsed, "dim"), "  "
+            (self.title, "bold"), "  ", colorize_status(self.progress["status"]), (elapsed, "dim"), "  "
         )
-        head.append(sanitize_text(self.progress.get("step", "")), style="dim")
+        head.append(replace_control_characters(self.progress.get("step", "")), style="dim")
         return Group(head, build_table(("component", "phase", "provider", "details"), rows)) if rows else head
 
 
 def _format_detail(row: dict[str, Any]) -> Text:
     """Return a component's detail or last build line, truncated to the available width."""
-    return Text(sanitize_text(row.get("output") or row["detail"]), no_wrap=True, overflow="ellipsis")
+    return Text(replace_control_characters(row.get("output") or row["detail"]), no_wrap=True, overflow="ellipsis")
 
 
 @contextmanager
@@ -189,4 +189,4 @@ def _live_renderer(output: ConsoleOutput, title: str) -> Iterator[LiveTableRende
 def _select_renderer(output: ConsoleOutput, title: str) -> AbstractContextManager[ProgressRenderer]:
     if output.json:
         return nullcontext(ProgressRenderer())
-    return _live_renderer(output, title) if output.live else nullcontext(LineRenderer(output, title))
+    return _live_renderer(output, title) if output.live else nullcontext(LineProgressRenderer(output, title))

@@ -16,7 +16,7 @@ _STABLE_UPTIME_S = 5.0
 _MIN_BACKOFF_S, _MAX_BACKOFF_S = 0.1, 30.0
 
 
-def fork_supervised() -> None:
+def fork_with_respawn() -> None:
     """Return in a child process, and again in a new child whenever a signal kills the previous one.
 
     The supervisor exits with the last child's status, and killing it kills the child. That guarantee needs Linux; on

@@ -140,7 +140,7 @@ class ResourceLimits(Value):
         return Resources(**{k: v if limits[k] is None else min(v, limits[k]) for k, v in total.model_dump().items()})
 
 
-class SystemReserve(Value):
+class SystemReservedResources(Value):
     """Resources reserved for the operating system and the node."""
 
     cpu_millis: Millis = Field(default=250, alias="cpu", description="reserved CPU cores")

@@ -32,7 +32,7 @@ from iarnet.config.sections import (
     ResourceLimits,
     SecretsSettings,
     SocketAddress,
-    SystemReserve,
+    SystemReservedResources,
     TelemetrySettings,
     TemporalSettings,
     TlsSettings,
@@ -44,13 +44,13 @@ from iarnet.config.sources import (
     ConfigOrigin,
     ConfigValue,
     mask_secrets,
-    read_environment_layer,
-    read_file_layer,
-    read_flag_layer,
+    read_config_file_layer,
+    read_env_config_layer,
+    read_flag_config_layer,
 )
 from iarnet.errors import InvalidConfig
 from iarnet.models.base import Value
-from iarnet.models.quantity import Millis, format_millis, format_size
+from iarnet.models.quantity import Millis, format_milli_units, format_size
 
 
 class Settings(Value):
@@ -94,7 +94,7 @@ class Settings(Value):
         description="API token, generated on first start with mode 0600; API processes must share it",
     )
     resource_limits: ResourceLimits = ResourceLimits()
-    system_reserve: SystemReserve = SystemReserve()
+    system_reserve: SystemReservedResources = SystemReservedResources()
     logging: LoggingSettings = LoggingSettings()
     tls: TlsSettings = TlsSettings()
     grpc: GrpcSettings = GrpcSettings()
@@ -167,11 +167,11 @@ def load_settings(
         InvalidConfig: A key is unknown, a value is invalid, or the file cannot be read.
     """
     known = {name: _collection_kind(f) for name, f in list_config_keys().items()}
-    overrides = read_environment_layer(environ, known) | read_flag_layer(flags, known)
+    overrides = read_env_config_layer(environ, known) | read_flag_config_layer(flags, known)
     data_dir = overrides["data_dir"].value if "data_dir" in overrides else _default_data_dir(environ)
     file = config_file or _find_config_file(cwd or Path(), Path(str(data_dir)).expanduser())
     layer = _read_standard_variables(environ) | {"data_dir": ConfigValue(str(data_dir), ConfigOrigin())}
-    layer |= (read_file_layer(file, known) if file else {}) | overrides
+    layer |= (read_config_file_layer(file, known) if file else {}) | overrides
     settings = _validate({key: _normalize(key, entry) for key, entry in layer.items()})
     return LoadedSettings(settings, {key: layer[key].origin if key in layer else ConfigOrigin() for key in known})
 
@@ -198,7 +198,7 @@ def format_config_value(field: str, value: Any) -> Any:
     if field.endswith("_bytes"):
         return format_size(value)
     if field.endswith("_millis"):
-        return format_millis(value)
+        return format_milli_units(value)
     if isinstance(value, Path):
         return str(value)
     return list(value) if isinstance(value, tuple) else value

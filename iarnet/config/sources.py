@@ -53,7 +53,7 @@ ConfigKeys = Mapping[str, CollectionKind]
 ConfigLayer = dict[str, ConfigValue]
 
 
-def read_file_layer(path: Path, keys: ConfigKeys) -> ConfigLayer:
+def read_config_file_layer(path: Path, keys: ConfigKeys) -> ConfigLayer:
     """Read a YAML configuration file. Relative paths in it are not resolved.
 
     Raises:
@@ -71,7 +71,7 @@ def read_file_layer(path: Path, keys: ConfigKeys) -> ConfigLayer:
         loader.dispose()
 
 
-def read_environment_layer(environ: Mapping[str, str], keys: ConfigKeys) -> ConfigLayer:
+def read_env_config_layer(environ: Mapping[str, str], keys: ConfigKeys) -> ConfigLayer:
     """Read `IARNET_SECTION__KEY` variables, ignoring case and underscores within a key.
 
     An empty variable is treated as unset.
@@ -98,7 +98,7 @@ def read_environment_layer(environ: Mapping[str, str], keys: ConfigKeys) -> Conf
     return layer
 
 
-def read_flag_layer(flags: Mapping[str, Any], keys: ConfigKeys) -> ConfigLayer:
+def read_flag_config_layer(flags: Mapping[str, Any], keys: ConfigKeys) -> ConfigLayer:
     """Read command-line flags by dotted key, skipping those whose value is None."""
     layer: ConfigLayer = {}
     for key, value in flags.items():

@@ -10,9 +10,9 @@ from typing import Any, TypeVar
 import docker
 import requests
 
-from iarnet.docker_engine.connection import EngineConnection
-from iarnet.docker_engine.errors import SDK_ERRORS, error_from_engine
-from iarnet.docker_engine.raw_requests import open_stream
+from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.docker_engine.errors import SDK_ERRORS, translate_docker_error
+from iarnet.docker_engine.raw_requests import open_engine_stream
 from iarnet.docker_engine.stream import BlockingStream, iterate_in_thread
 from iarnet.errors import IarnetError, ImageUnavailable, NotFound, ProviderUnavailable
 
@@ -22,13 +22,13 @@ _EXPORT_CHUNK_BYTES = 1 << 20
 _EXPORT_BUFFERED_CHUNKS = 8
 
 
-class EngineClient:
+class DockerEngineClient:
     """An asynchronous client of one Docker engine. SDK exceptions are raised as `IarnetError`.
 
     `threads` limits the number of concurrent calls. Each stream has a thread of its own.
     """
 
-    def __init__(self, connection: EngineConnection, *, threads: int = 16) -> None:
+    def __init__(self, connection: DockerEngineConnection, *, threads: int = 16) -> None:
         self.connection = connection
         self._pool = ThreadPoolExecutor(threads, thread_name_prefix="docker")
         self._answered_at = 0.0
@@ -56,7 +56,7 @@ class EngineClient:
 
     async def inspect_container(self, name: str) -> dict[str, Any] | None:
         """Return the `docker inspect` data of a container, or None if it doesn't exist."""
-        container: dict[str, Any] | None = await or_none(self.query(lambda c: c.inspect_container(name)))
+        container: dict[str, Any] | None = await none_if_not_found(self.query(lambda c: c.inspect_container(name)))
         return container
 
     async def inspect_image(self, image: str) -> dict[str, Any] | None:
@@ -90,7 +90,7 @@ class EngineClient:
     def _translate(self, error: Exception) -> Exception:
         if isinstance(error, IarnetError):
             return error
-        translated = error_from_engine(error, self.connection.url)
+        translated = translate_docker_error(error, self.connection.url)
         if isinstance(translated, ProviderUnavailable):
             self.connection.reset()
             # An engine that accepts a request and doesn't respond for a minute is hung; that is no brief outage.
@@ -99,9 +99,9 @@ class EngineClient:
 
 
 @asynccontextmanager
-async def connect_engine(url: str) -> AsyncIterator[EngineClient]:
+async def connect_docker_engine(url: str) -> AsyncIterator[DockerEngineClient]:
     """Yield a client for a single operation on the engine at `unix:///path` or `tcp://host:port`."""
-    engine = EngineClient(EngineConnection(url), threads=1)
+    engine = DockerEngineClient(DockerEngineConnection(url), threads=1)
     try:
         yield engine
     except ProviderUnavailable as error:
@@ -112,7 +112,7 @@ async def connect_engine(url: str) -> AsyncIterator[EngineClient]:
         await engine.aclose()
 
 
-async def or_none(call: Awaitable[T]) -> T | None:
+async def none_if_not_found(call: Awaitable[T]) -> T | None:
     """Await an engine call and return None instead of raising `NotFound`."""
     try:
         return await call
@@ -122,4 +122,4 @@ async def or_none(call: Awaitable[T]) -> T | None:
 
 def _start_export(client: docker.APIClient, image: str) -> BlockingStream[bytes]:
     path = f"/images/{image}/get"
-    return open_stream(client, "GET", path, lambda r: r.iter_content(_EXPORT_CHUNK_BYTES), strict=True)
+    return open_engine_stream(client, "GET", path, lambda r: r.iter_content(_EXPORT_CHUNK_BYTES), strict=True)

@@ -47,7 +47,7 @@ class TlsFiles:
     key: Path
 
 
-class EngineConnection:
+class DockerEngineConnection:
     """A lazily opened SDK connection to an engine. All methods block and are thread-safe."""
 
     def __init__(self, url: str, *, tls: TlsFiles | None = None, tunnel: SshTunnel | None = None) -> None:

@@ -61,7 +61,7 @@ _CONNECTION_HINTS = (
 )
 
 
-def error_from_engine(error: Exception, where: str) -> IarnetError:
+def translate_docker_error(error: Exception, where: str) -> IarnetError:
     """Translate an SDK exception from the engine at URL `where`. Any other exception is raised again."""
     if isinstance(error, docker.errors.APIError):
         return _from_api_error(error, where)
@@ -87,7 +87,7 @@ def parse_conflicting_port(error: IarnetError) -> int | None:
     return int(found[1]) if found else 0
 
 
-def is_start_failure(error: IarnetError) -> bool:
+def is_container_start_failure(error: IarnetError) -> bool:
     """Return whether the error means that the container's command could not be executed."""
     return any(fragment in error.message for fragment in _START_FAILURES)
 

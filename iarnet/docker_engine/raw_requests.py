@@ -17,7 +17,7 @@ T = TypeVar("T")
 _CONNECT_TIMEOUT_S = 60
 
 
-def send_request(client: docker.APIClient, method: str, path: str, **options: Any) -> requests.Response:
+def send_engine_request(client: docker.APIClient, method: str, path: str, **options: Any) -> requests.Response:
     """Send an Engine API request without a read timeout. Raises `docker.errors.APIError` for an error status."""
     url = f"{client.base_url}/v{client.api_version}{path}"
     response = client.request(method, url, timeout=(_CONNECT_TIMEOUT_S, None), **options)
@@ -29,7 +29,7 @@ def send_request(client: docker.APIClient, method: str, path: str, **options: An
     return response
 
 
-def open_stream(
+def open_engine_stream(
     client: docker.APIClient,
     method: str,
     path: str,
@@ -42,7 +42,7 @@ def open_stream(
 
     A lost connection ends the stream silently, as in the SDK. With `strict` it raises instead.
     """
-    response = send_request(client, method, path, stream=True, **options)
+    response = send_engine_request(client, method, path, stream=True, **options)
     items = parse(response)
     cancellable = CancellableStream(items, response)
     return _StrictStream(items, cancellable) if strict else cancellable

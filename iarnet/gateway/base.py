@@ -19,15 +19,15 @@ class Gateway(Protocol):
         """Replace the set of services that the gateway listens on for an app on a provider."""
         ...
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         """Add an instance to its component's load balancer, at the instance's current address."""
         ...
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         """Stop routing to an instance until it is admitted again. Unknown instances are ignored."""
         ...
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Stop routing new requests to an instance, wait for its in-flight requests, and remove its endpoint.
 
         Args:

@@ -41,18 +41,20 @@ class CompositeGateway:
         """Set the app's services on the given provider's gateway."""
         await self._gateway_for(provider_id).serve(app, provider_id, services)
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         """Admit the instance on its provider's gateway."""
-        await self._gateway_for(instance.provider_id).admit(instance)
+        await self._gateway_for(instance.provider_id).admit_endpoint(instance)
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         """Suspend the instance on every gateway that has an endpoint for it."""
-        await asyncio.gather(*(gateway.suspend(instance) for gateway in await self._gateways_routing_to(instance)))
+        await asyncio.gather(
+            *(gateway.suspend_endpoint(instance) for gateway in await self._gateways_routing_to(instance))
+        )
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Drain the instance on every gateway that has an endpoint for it."""
         gateways = await self._gateways_routing_to(instance)
-        await asyncio.gather(*(gateway.drain(instance, within_s, hold=hold) for gateway in gateways))
+        await asyncio.gather(*(gateway.drain_endpoint(instance, within_s, hold=hold) for gateway in gateways))
 
     async def endpoint_loads(self) -> list[EndpointLoad]:
         """Return the endpoint loads of all reachable gateways."""

@@ -66,17 +66,17 @@ class LazyGateway:
             app, provider_id, services
         )
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         """Route traffic to an instance, after waiting for a pending start."""
-        await (await self._wait_for_gateway()).admit(instance)
+        await (await self._wait_for_gateway()).admit_endpoint(instance)
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         """Stop routing traffic to an instance, even if the real gateway cannot start."""
-        await (await self._gateway_for_removal()).suspend(instance)
+        await (await self._gateway_for_removal()).suspend_endpoint(instance)
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Drain an instance, even if the real gateway cannot start."""
-        await (await self._gateway_for_removal()).drain(instance, within_s, hold=hold)
+        await (await self._gateway_for_removal()).drain_endpoint(instance, within_s, hold=hold)
 
     async def endpoint_loads(self) -> list[EndpointLoad]:
         """Return the load of each endpoint, after waiting for a pending start."""

@@ -23,15 +23,15 @@ class NoopGateway:
         if self._traffic:
             await self._traffic.set_services(app, provider_id, services)
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         """Do nothing: the instance is reachable as soon as it runs."""
         pass
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         """Do nothing: direct traffic can't be suspended."""
         pass
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Delete the instance's stored endpoint, if any, without waiting."""
         if self._traffic:
             await self._traffic.delete_endpoint(instance)

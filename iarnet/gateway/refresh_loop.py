@@ -12,7 +12,7 @@ _POLL_INTERVAL_S = 1.0
 log = structlog.get_logger()
 
 
-async def run_refresh_loop(gateway: Gateway) -> None:
+async def run_gateway_refresh_loop(gateway: Gateway) -> None:
     """Refresh the gateway every second until cancelled.
 
     Each poll costs one query unless the stored traffic version has changed. A repeated error is logged once.

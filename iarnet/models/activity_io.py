@@ -14,7 +14,7 @@ from iarnet.models.workflow_io import ChangeRequest
 ChangeKind = Literal["deploy", "stop", "delete"]
 
 
-class BeginInput(Value):
+class BeginChangeInput(Value):
     """Input that records the start of a change and gives the app a new epoch.
 
     `request` is stored so that a retry can reuse it.
@@ -30,7 +30,7 @@ class BeginInput(Value):
     request: ChangeRequest | None = None
 
 
-class PrepareInput(Value):
+class PrepareChangeInput(Value):
     """Input for planning a change, placing its components and reserving capacity.
 
     Attributes:
@@ -89,7 +89,7 @@ class BatchProgress(Value):
     steps: tuple[BatchStep, ...] = ()
 
 
-class FinishInput(Value):
+class FinishChangeInput(Value):
     """Input that records the end of a change.
 
     `reverted_overrides` lists the override keys to restore to their previous values.

@@ -38,5 +38,5 @@ class WorkflowRequest(Value):
 
     A request with unknown fields is rejected rather than partly executed. Default values are not serialized, so they
     must never change. In all other payloads, unknown fields are ignored so that older processes can read them (see
-    `workers.converter`).
+    `workers.payload_converter`).
     """

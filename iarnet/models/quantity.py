@@ -29,7 +29,7 @@ def parse_size(value: object) -> int:
     return _scale(float(match[1]) if "." in match[1] else int(match[1]), base**power)
 
 
-def parse_millis(value: object) -> int:
+def parse_milli_units(value: object) -> int:
     """Parse cores or devices into thousandths: "8" is 8000, "0.5" is 500 and "250m" is 250.
 
     Raises:
@@ -52,7 +52,7 @@ def format_size(size: int) -> str:
     return str(size)
 
 
-def format_millis(millis: int) -> str:
+def format_milli_units(millis: int) -> str:
     """Format thousandths as a decimal number: 500 is "0.5"."""
     return f"{millis / 1000:.3f}".rstrip("0").rstrip(".")
 
@@ -65,11 +65,11 @@ def _scale(amount: float, factor: int) -> int:
 
 
 def _coerce_millis(value: object) -> int:
-    return value if isinstance(value, int) and not isinstance(value, bool) else parse_millis(value)
+    return value if isinstance(value, int) and not isinstance(value, bool) else parse_milli_units(value)
 
 
 SizeBytes = Annotated[int, BeforeValidator(parse_size)]
 """A size in bytes, given as a number or as text for `parse_size`."""
 
 Millis = Annotated[int, BeforeValidator(_coerce_millis)]
-"""Thousandths of a core or device, given as an integer or as text for `parse_millis`."""
+"""Thousandths of a core or device, given as an integer or as text for `parse_milli_units`."""

@@ -9,7 +9,7 @@ from iarnet.models.traffic import DomainName
 from iarnet.models.workflow_io import ChangeRequest
 
 
-class WatchHold(Value):
+class AutoRestartHold(Value):
     """A change's request to suspend automatic restarts of some components, or with `release` to resume them.
 
     Empty `components` means all components.
@@ -41,7 +41,7 @@ class HealthWatchState(Value):
     """State that `HealthWatch` carries across continue-as-new."""
 
     app: AppName
-    holds: tuple[WatchHold, ...] = ()
+    holds: tuple[AutoRestartHold, ...] = ()
     restarts: tuple[RestartHistory, ...] = ()
     pending: tuple[ProviderEvent, ...] = ()
     lost: tuple[str, ...] = ()

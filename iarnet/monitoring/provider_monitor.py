@@ -17,8 +17,8 @@ from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, Resources
-from iarnet.monitoring.address_repair import ServiceAddressRepairer
 from iarnet.monitoring.liveness import LivenessProber
+from iarnet.monitoring.service_network_repair import ServiceNetworkRepairer
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
 
@@ -58,7 +58,7 @@ class ProviderMonitor:
         self._cap = cap
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
-        self._address_repairer = ServiceAddressRepairer(provider, store.traffic)
+        self._address_repairer = ServiceNetworkRepairer(provider, store.traffic)
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
         self._cursor = time.time_ns() // 1_000_000
         self._batches: deque[ProviderEventBatch] = deque(maxlen=_MAX_BUFFERED_BATCHES)
@@ -271,7 +271,7 @@ class ProviderMonitor:
         if event.kind in ("started", "healthy"):
             return
         try:
-            await self._gateway.suspend(event.instance.name)
+            await self._gateway.suspend_endpoint(event.instance.name)
         except IarnetError as error:
             log.warning("failed to suspend endpoint", instance=event.instance.name, problem=error.message)
 

@@ -26,7 +26,7 @@ def filter_by_status(demands: Sequence[PlacementDemand], state: ProviderState) -
     return f"provider is {state.status}" + (f": {state.health.problem}" if state.health.problem else "")
 
 
-def filter_by_pin(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+def filter_by_pinned_provider(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject every provider except the one that a component is pinned to."""
     for demand in demands:
         if demand.pinned and demand.pinned != state.info.id:
@@ -71,7 +71,7 @@ def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState
     return "; ".join(filter(None, shortages)) or None
 
 
-def largest_demand(demands: Sequence[PlacementDemand], kind: str = "memory_bytes") -> PlacementDemand:
+def largest_resource_demand(demands: Sequence[PlacementDemand], kind: str = "memory_bytes") -> PlacementDemand:
     """Return the demand that requests the most of resource `kind`, over all its replicas."""
     return max(demands, key=lambda demand: _total_demand(demand, kind))
 
@@ -80,7 +80,7 @@ def count_fitting_replicas(
     demands: Sequence[PlacementDemand], state: ProviderState, kind: str = "memory_bytes"
 ) -> int:
     """Return how many replicas of the largest demand fit on the provider alongside the other demands."""
-    biggest = largest_demand(demands, kind)
+    biggest = largest_resource_demand(demands, kind)
     others = sum(_total_demand(demand, kind) for demand in demands) - _total_demand(biggest, kind)
     return int(max(0, getattr(free_resources(state), kind) - others) // (getattr(biggest.resources, kind) or 1))
 
@@ -93,7 +93,7 @@ def _describe_shortage(kind: str, demands: Sequence[PlacementDemand], state: Pro
     )
     if requested <= available:
         return ""
-    name, biggest = kind.partition("_")[0], largest_demand(demands, kind)
+    name, biggest = kind.partition("_")[0], largest_resource_demand(demands, kind)
     message = f"{name} {_format_amount(name, requested)} requested, {_format_amount(name, available)} free"
     if biggest.replicas == 1:
         return message
@@ -108,14 +108,14 @@ def _total_demand(demand: PlacementDemand, kind: str) -> int:
 
 PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("status", filter_by_status),
-    ("pinned", filter_by_pin),
+    ("pinned", filter_by_pinned_provider),
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),
     ("resources", filter_by_resources),
 )
 
 
-def find_rejection(demands: Sequence[PlacementDemand], state: ProviderState) -> ProviderRejection | None:
+def find_provider_rejection(demands: Sequence[PlacementDemand], state: ProviderState) -> ProviderRejection | None:
     """Return the rejection from the first filter that rules out the provider, or None if all pass."""
     for name, rule in PLACEMENT_FILTERS:
         if reason := rule(demands, state):

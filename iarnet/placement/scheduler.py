@@ -6,7 +6,12 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignment, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.filters import count_fitting_replicas, find_rejection, free_resources, largest_demand
+from iarnet.placement.filters import (
+    count_fitting_replicas,
+    find_provider_rejection,
+    free_resources,
+    largest_resource_demand,
+)
 from iarnet.placement.scorers import score_provider
 
 _NO_PROVIDER_HINT = (
@@ -44,7 +49,7 @@ def place_components(
 def _place_group(
     group: Sequence[PlacementDemand], states: Sequence[ProviderState], policy: str, app: str
 ) -> list[ProviderAssignment]:
-    verdicts = [(state, find_rejection(group, state)) for state in states]
+    verdicts = [(state, find_provider_rejection(group, state)) for state in states]
     rejections = tuple(rejection for _, rejection in verdicts if rejection)
     scores = sorted(
         (score_provider(group, state, policy) for state, rejection in verdicts if not rejection),
@@ -77,7 +82,7 @@ def _capacity_error(
     group: Sequence[PlacementDemand], rejections: Sequence[ProviderRejection], capacity_hint: str
 ) -> InsufficientCapacity:
     """Build the capacity error, naming the component with the largest demand first."""
-    biggest = largest_demand(group)
+    biggest = largest_resource_demand(group)
     names = ", ".join(d.component for d in (biggest, *(d for d in group if d is not biggest)))
     reasons = "; ".join(f"{r.provider_id}: {r.reason.rstrip('.')}" for r in rejections)
     all_inactive = all(r.filter == "status" for r in rejections)
@@ -109,7 +114,10 @@ def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[Provide
         if all(getattr(requested, k) > getattr(free_resources(state), k) for state in states)
     )
     kind = next(lacking, "memory_bytes")
-    biggest, fit = largest_demand(group, kind), max(count_fitting_replicas(group, state, kind) for state in states)
+    biggest, fit = (
+        largest_resource_demand(group, kind),
+        max(count_fitting_replicas(group, state, kind) for state in states),
+    )
     return f"{biggest.component}.{f'replicas={fit}' if 0 < fit < biggest.replicas else _SMALL_OVERRIDES[kind]}"
 
 

@@ -31,7 +31,7 @@ def score_latency(demands: Sequence[PlacementDemand], state: ProviderState) -> f
     return 1 / (1 + state.health.latency_s / 0.05)
 
 
-def score_origin(demands: Sequence[PlacementDemand], state: ProviderState) -> float:
+def score_provider_origin(demands: Sequence[PlacementDemand], state: ProviderState) -> float:
     """Score by origin, as a tie-breaker: internal, then external, then discovered."""
     return _ORIGIN_SCORES[state.info.origin]
 
@@ -40,7 +40,7 @@ PLACEMENT_SCORERS: Mapping[str, PlacementScorer] = {
     "fit": score_best_fit,
     "spread": score_idle_cpu,
     "latency": score_latency,
-    "origin": score_origin,
+    "origin": score_provider_origin,
 }
 
 PLACEMENT_POLICIES: Mapping[str, Mapping[str, float]] = {

@@ -8,7 +8,7 @@ from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import KeptInstance, Operation
-from iarnet.planning.graph import dependency_closure, topological_order
+from iarnet.planning.dependency_graph import dependency_closure, topological_order
 
 COMMIT_OPERATION_ID = "commit"
 """ID of the barrier operation after which old instances are removed."""
@@ -24,7 +24,7 @@ class DesiredInstance:
 
 
 @dataclass(frozen=True)
-class DiffInput:
+class InstanceDiffInput:
     """The input of `diff_instances`.
 
     Attributes:
@@ -60,7 +60,7 @@ class DiffInput:
         return {name: rank for rank, name in enumerate(names)}
 
 
-def diff_instances(state: DiffInput) -> tuple[tuple[Operation, ...], tuple[KeptInstance, ...]]:
+def diff_instances(state: InstanceDiffInput) -> tuple[tuple[Operation, ...], tuple[KeptInstance, ...]]:
     """Return the operations, in an order consistent with `after`, and the instances that are kept.
 
     A component starts once each dependency meets its edge's condition. Old instances are removed only after all new
@@ -104,7 +104,7 @@ def diff_instances(state: DiffInput) -> tuple[tuple[Operation, ...], tuple[KeptI
     return tuple(operations), tuple(kept)
 
 
-def _left_with_only_suspended(state: DiffInput) -> set[str]:
+def _left_with_only_suspended(state: InstanceDiffInput) -> set[str]:
     """Return the components that would lose their responsive instances and keep only suspended ones."""
     if state.rolling_back or not state.suspended:
         return set()
@@ -114,7 +114,7 @@ def _left_with_only_suspended(state: DiffInput) -> set[str]:
     return losing - {i.component for i in responsive if (i.provider_id, i.name) in staying}
 
 
-def _kept_instances(state: DiffInput) -> list[KeptInstance]:
+def _kept_instances(state: InstanceDiffInput) -> list[KeptInstance]:
     staying = {(i.provider_id, i.name) for i in (_find_keepable(desired, state) for desired in state.desired) if i}
     kept = []
     for instance in state.actual:
@@ -125,7 +125,7 @@ def _kept_instances(state: DiffInput) -> list[KeptInstance]:
     return kept
 
 
-def _reuse_unconfirmed_name(desired: DesiredInstance, state: DiffInput) -> DesiredInstance:
+def _reuse_unconfirmed_name(desired: DesiredInstance, state: InstanceDiffInput) -> DesiredInstance:
     """Reuse the name of a matching lost or unconfirmed instance, so that it is adopted or recreated, then awaited."""
     existing = _find_match(desired, state)
     if existing is None or _can_keep(existing, state):
@@ -135,19 +135,19 @@ def _reuse_unconfirmed_name(desired: DesiredInstance, state: DiffInput) -> Desir
     )
 
 
-def _find_keepable(desired: DesiredInstance, state: DiffInput) -> Instance | None:
+def _find_keepable(desired: DesiredInstance, state: InstanceDiffInput) -> Instance | None:
     """Return the existing instance that matches `desired` and is known to have become ready."""
     existing = _find_match(desired, state)
     return existing if existing and _can_keep(existing, state) else None
 
 
-def _can_keep(instance: Instance, state: DiffInput) -> bool:
+def _can_keep(instance: Instance, state: InstanceDiffInput) -> bool:
     if instance.state == "running":
         return instance.epoch <= state.last_successful_epoch
     return instance.state != "lost"
 
 
-def _find_match(desired: DesiredInstance, state: DiffInput) -> Instance | None:
+def _find_match(desired: DesiredInstance, state: InstanceDiffInput) -> Instance | None:
     """Return the best matching existing instance. Prefer one that is not lost, then one with the desired name."""
     found = [instance for instance in state.actual if _matches(desired, instance, state.force_replace)]
     return min(found, key=lambda i: (i.state == "lost", i.name != desired.spec.name), default=None)
@@ -165,14 +165,14 @@ def _matches(desired: DesiredInstance, instance: Instance, force_replace: Collec
     )
 
 
-def _is_kept(desired: DesiredInstance, kept: Sequence[KeptInstance], state: DiffInput) -> bool:
+def _is_kept(desired: DesiredInstance, kept: Sequence[KeptInstance], state: InstanceDiffInput) -> bool:
     names = {k.instance for k in kept}
     return any(
         _matches(desired, instance, state.force_replace) for instance in state.actual if instance.name in names
     )
 
 
-def _is_adopted(instance: Instance, new: Sequence[DesiredInstance], state: DiffInput) -> bool:
+def _is_adopted(instance: Instance, new: Sequence[DesiredInstance], state: InstanceDiffInput) -> bool:
     """Check whether a new instance takes over this one unchanged, or takes its name on another provider."""
     for desired in (w for w in new if w.spec.name == instance.name):
         same = desired.spec.spec_hash == instance.spec_hash and instance.component not in state.force_replace
@@ -216,7 +216,7 @@ def _builds_by_image(new: Sequence[DesiredInstance]) -> dict[str, BuildRequest]:
 
 
 def _deploy_operations(
-    desired: DesiredInstance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
+    desired: DesiredInstance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: InstanceDiffInput
 ) -> list[Operation]:
     spec, edges = desired.spec, state.edges
     conflicting = [i for i in old if _conflicts_with(i, desired)]
@@ -293,7 +293,7 @@ def _commit_operations(
 
 
 def _remove_operation(
-    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
+    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: InstanceDiffInput
 ) -> Operation:
     if not _can_overlap(instance, new):
         after = _early_removal_prerequisites(instance, new, old, state)
@@ -322,7 +322,7 @@ def _conflict_reason(instance: Instance, new: Sequence[DesiredInstance]) -> str:
     return f"must stop before {blocked_names} starts: they cannot run at the same time"
 
 
-def _removal_prerequisites(instance: Instance, new: Sequence[DesiredInstance], state: DiffInput) -> set[str]:
+def _removal_prerequisites(instance: Instance, new: Sequence[DesiredInstance], state: InstanceDiffInput) -> set[str]:
     """Return the operations that must succeed before a non-conflicting instance is removed."""
     if not state.rolling_back:
         return {COMMIT_OPERATION_ID} if new else set()
@@ -333,7 +333,7 @@ def _removal_prerequisites(instance: Instance, new: Sequence[DesiredInstance], s
 
 
 def _early_removal_prerequisites(
-    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: DiffInput
+    instance: Instance, new: Sequence[DesiredInstance], old: Sequence[Instance], state: InstanceDiffInput
 ) -> set[str]:
     """Return the operations that must precede the removal of a conflicting instance.
 
@@ -354,14 +354,14 @@ def _early_removal_prerequisites(
     return needs | {_remove_id(i) for i in dependents}
 
 
-def _with_old_dependencies(new: Sequence[DesiredInstance], state: DiffInput) -> set[str]:
+def _with_old_dependencies(new: Sequence[DesiredInstance], state: InstanceDiffInput) -> set[str]:
     """Return the components being deployed, plus their dependencies according to the old edges."""
     deploying = {w.spec.component for w in new}
     names = deploying | {name for e in state.old_edges for name in (e.from_, e.to)}
     return dependency_closure(sorted(deploying), names, state.old_edges)
 
 
-def _old_dependents(instance: Instance, old: Sequence[Instance], state: DiffInput) -> list[Instance]:
+def _old_dependents(instance: Instance, old: Sequence[Instance], state: InstanceDiffInput) -> list[Instance]:
     """Return the old instances that depend on this one."""
     needed_by = {e.from_ for e in state.old_edges if e.to == instance.component}
     return [i for i in old if i.component in needed_by]
@@ -376,7 +376,7 @@ def _can_overlap(instance: Instance, new: Sequence[DesiredInstance]) -> bool:
     return not any(_conflicts_with(instance, w) for w in new)
 
 
-def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: DiffInput) -> str:
+def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: InstanceDiffInput) -> str:
     spec = desired.spec
     if existing := _find_match(desired, state):
         return "was lost" if existing.state == "lost" else "started by an earlier attempt"
@@ -392,7 +392,7 @@ def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: Dif
     return "not responding" if before[0].name in state.suspended else "a dependency's address changed"
 
 
-def _in_scope(state: DiffInput, component: str) -> bool:
+def _in_scope(state: InstanceDiffInput, component: str) -> bool:
     return state.scope is None or component in state.scope
 
 

@@ -8,7 +8,7 @@ from iarnet.models.container import is_ipv4_address
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import HTTP_PROTOCOLS, ServedPort
-from iarnet.planning.desired import port_ledger_key
+from iarnet.planning.desired_state import port_ledger_key
 from iarnet.planning.port_handover import (
     OptionalHostPort,
     PortHandover,
@@ -82,7 +82,7 @@ def assign_gateway_ports(
     return tuple(found), notes
 
 
-def add_serve_operations(
+def add_gateway_listener_operations(
     operations: Sequence[Operation], port_diffs: Mapping[str, GatewayPortsDiff], actual: Sequence[Instance] = ()
 ) -> tuple[Operation, ...]:
     """Add the `serve` operations that open and close gateway listeners to a plan.

@@ -7,12 +7,12 @@ from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
 
 
-def observed_value_notes(observed_values: Mapping[str, str]) -> list[str]:
+def runtime_detected_value_notes(observed_values: Mapping[str, str]) -> list[str]:
     """Return a note for each value that was detected at startup, such as the actual port."""
     return [f"{key} is {value}, as detected at startup" for key, value in sorted(observed_values.items())]
 
 
-def deferred_override_notes(revision: int, keys: Collection[str]) -> list[str]:
+def rollback_override_notes(revision: int, keys: Collection[str]) -> list[str]:
     """Return a note naming the overrides that a rollback to `revision` reverts until the next deployment."""
     return (
         [f"rolled back to the overrides of r{revision}; the next deployment reapplies: {', '.join(keys)}"]
@@ -49,7 +49,7 @@ def port_handover_notes(operations: Iterable[Operation]) -> list[str]:
     return [f"{op.reason}: the port is briefly unavailable" for op in gaps]
 
 
-def stranded_instance_notes(actual: Iterable[Instance], unreachable: Collection[str]) -> list[str]:
+def unremovable_instance_notes(actual: Iterable[Instance], unreachable: Collection[str]) -> list[str]:
     """Return a note for each instance that cannot be removed because its provider is unreachable."""
     return [
         f"{i.name} remains on unreachable provider {i.provider_id}; it is removed when the provider is back"

@@ -139,11 +139,11 @@ class Provider(Protocol):
         """Remove the application's network, its gateway addresses and the given volumes (`{component}/{volume}`)."""
         ...
 
-    async def list_managed(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
         """List every resource that has the owner's label, regardless of its name."""
         ...
 
-    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
         """Stop and remove one managed resource by its ID, if it exists.
 
         Raises:

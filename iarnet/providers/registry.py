@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.docker_engine.connection import EngineConnection, TlsFiles
+from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
@@ -76,7 +76,7 @@ class ProviderRegistry:
         if local.id in self._providers:
             return self._providers[local.id]
         for url in urls:
-            provider = self._docker_provider(local, EngineConnection(url))
+            provider = self._docker_provider(local, DockerEngineConnection(url))
             if (await provider.check_health()).reachable:
                 self._providers[local.id] = provider
                 return provider
@@ -136,16 +136,16 @@ class ProviderRegistry:
             registered_provider_info(registration, self._node), connection, gateway_image
         ), directory
 
-    async def _connection(self, registration: ProviderRegistration, directory: Path) -> EngineConnection:
+    async def _connection(self, registration: ProviderRegistration, directory: Path) -> DockerEngineConnection:
         scheme = urlsplit(registration.url).scheme
         if scheme == "tcp":
-            return EngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
+            return DockerEngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
         if scheme == "ssh":
-            return EngineConnection(
+            return DockerEngineConnection(
                 registration.url,
                 tunnel=SshTunnel(registration.url, await self._write_ssh_files(registration, directory), directory),
             )
-        return EngineConnection(registration.url)
+        return DockerEngineConnection(registration.url)
 
     async def _write_tls_files(self, registration: ProviderRegistration, directory: Path) -> TlsFiles | None:
         if registration.config.get("insecure") == "true":
@@ -167,7 +167,7 @@ class ProviderRegistry:
         return SshLogin(key if key.exists() else None, hosts if hosts.exists() else None)
 
     def _docker_provider(
-        self, info: ProviderInfo, connection: EngineConnection, gateway_image: GatewayImage | None = None
+        self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
     ) -> DockerProvider:
         return DockerProvider(
             info,

@@ -13,6 +13,6 @@ CLOSE = 255
 """Closes the channel whose number follows."""
 
 
-def encode_frame(channel: int, data: bytes) -> bytes:
+def encode_exec_frame(channel: int, data: bytes) -> bytes:
     """Return the binary message that sends `data` on a channel."""
     return bytes((channel,)) + data

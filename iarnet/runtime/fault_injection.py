@@ -77,13 +77,13 @@ FAULT_POINTS = MappingProxyType(
 _directory: Path | None = None
 
 
-def enable_faults(directory: str) -> None:
+def enable_fault_injection(directory: str) -> None:
     """Make this process look for armed fault points in a directory. An empty string disables faults."""
     global _directory
     _directory = Path(directory) if directory else None
 
 
-def crash_if_armed(point: str) -> None:
+def crash_if_fault_armed(point: str) -> None:
     """Kill this process if the fault point is armed."""
     if _directory is not None and point in FAULT_POINTS:
         _consume_and_crash(_directory / point)

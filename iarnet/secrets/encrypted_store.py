@@ -50,7 +50,7 @@ class CiphertextStore(Protocol):
 
 
 class EncryptedSecretStore:
-    """A `SecretStore` that encrypts values before storing them. `key` is 32 bytes long; see `load_key`."""
+    """A `SecretStore` that encrypts values before storing them. `key` is 32 bytes long."""
 
     def __init__(self, rows: CiphertextStore, key: bytes) -> None:
         if len(key) != _KEY_BYTES:
@@ -65,7 +65,7 @@ class EncryptedSecretStore:
     @classmethod
     def open(cls, rows: CiphertextStore, key_file: Path) -> "EncryptedSecretStore":
         """Create a store with the key in `key_file`, generating the file if needed. Raises `InvalidConfig`."""
-        return cls(rows, load_key(key_file))
+        return cls(rows, load_or_create_encryption_key(key_file))
 
     async def check(self) -> None:
         """Verify the key against the stored secrets, and load them all for `redact`.
@@ -188,7 +188,7 @@ class MemoryCiphertextStore:
         return [name for name in self._ciphertexts if name.startswith(prefix)]
 
 
-def load_key(path: Path) -> bytes:
+def load_or_create_encryption_key(path: Path) -> bytes:
     """Load the base64-encoded 32-byte key, generating the file with mode 0600 if it does not exist.
 
     Processes that start concurrently get the same key.

@@ -58,6 +58,6 @@ class SourceStore(Protocol):
         """Stream the directory at `path` as a tar archive. The same tree always yields the same bytes."""
         ...
 
-    async def delete(self, app: str) -> None:
+    async def delete_app_sources(self, app: str) -> None:
         """Delete everything that was fetched for an application."""
         ...

@@ -25,14 +25,14 @@ from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.observability.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.archive import tar_stream
-from iarnet.sources.git_env import GitProgram, build_git_env
+from iarnet.sources.fetch_rollback import GitFetchRollback
+from iarnet.sources.git_env import GitExecutableConfig, build_git_env
 from iarnet.sources.git_errors import classify_local_git_error
 from iarnet.sources.git_objects import GitObjectReader, GitTree
-from iarnet.sources.process import run_process
-from iarnet.sources.quarantine import FetchQuarantine
 from iarnet.sources.refs import candidate_ref_names, find_commit
 from iarnet.sources.remote import GitRemote, GitRemoteConnector, GitUrlPolicy
 from iarnet.sources.submodules import parse_gitmodules, resolve_submodule_url
+from iarnet.sources.subprocess_runner import run_process
 from iarnet.sources.url import is_full_sha, validate_ref
 
 _APP_NAME: TypeAdapter[str] = TypeAdapter(AppName)
@@ -44,7 +44,7 @@ _MAX_MESSAGE, _MAX_AUTHOR = 1000, 200
 
 
 @dataclass(frozen=True)
-class SourceLimits:
+class GitFetchLimits:
     """Limits on fetching a repository.
 
     Attributes:
@@ -79,7 +79,7 @@ class GitSourceStore:
         allow_file: bool = False,
         allow_http: bool = False,
         allow_private_hosts: bool = False,
-        limits: SourceLimits | None = None,
+        limits: GitFetchLimits | None = None,
         secrets: SecretStore | None = None,
         recall: SourceLookup | None = None,
         ca_bundle: Path | None = None,
@@ -87,11 +87,11 @@ class GitSourceStore:
         git: str = "git",
         ssh: str = "ssh",
     ) -> None:
-        self._directory, self._limits = directory.absolute(), limits or SourceLimits()
+        self._directory, self._limits = directory.absolute(), limits or GitFetchLimits()
         home, keys = self._directory / ".home", self._directory / ".keys"
         for path in (self._directory, home, keys):
             path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._program = GitProgram(_find_program(git), shutil.which(ssh) or "", home, ca_bundle, proxy)
+        self._program = GitExecutableConfig(_find_program(git), shutil.which(ssh) or "", home, ca_bundle, proxy)
         self._remotes = GitRemoteConnector(
             self._program, GitUrlPolicy(allow_file, allow_http, allow_private_hosts), keys, secrets
         )
@@ -148,7 +148,7 @@ class GitSourceStore:
             await run_in(thread, root_tree.close)
             thread.shutdown()
 
-    async def delete(self, app: str) -> None:
+    async def delete_app_sources(self, app: str) -> None:
         """Delete the application's bare repository and its cached metadata."""
         repository = self._repository(app)
         async with self._lock(app):
@@ -160,7 +160,7 @@ class GitSourceStore:
 
     async def _fetch_with_submodules(self, repository: Path, remote: GitRemote, ref: str, commit: str) -> None:
         await self._git("init", "-q", "--bare", "--template=", "--initial-branch=main", "--", str(repository))
-        with FetchQuarantine(repository):
+        with GitFetchRollback(repository):
             await self._fetch_commit(repository, remote, ref, commit)
             fetched = [commit, *await self._fetch_submodules(repository, remote, commit)]
             await asyncio.to_thread(self._check_size, repository, commit)
@@ -170,7 +170,7 @@ class GitSourceStore:
     async def _fetch_commit(self, repository: Path, remote: GitRemote, ref: str, commit: str) -> None:
         """Fetch a commit by SHA or, if the server refuses that, by deepening its ref until it appears."""
         watch = self._size_guard(repository)
-        if not await remote.fetch(repository, f"+{commit}:{FetchQuarantine.REFS}/{commit}", depth=1, watch=watch):
+        if not await remote.fetch(repository, f"+{commit}:{GitFetchRollback.REFS}/{commit}", depth=1, watch=watch):
             await self._deepen_until_found(repository, remote, ref, commit, watch)
         if await asyncio.to_thread(self._object_type, repository, commit) != "commit":
             raise RefNotFound(f"{commit[:12]} is not a commit.", hint="Specify a branch, tag or commit.")
@@ -179,8 +179,8 @@ class GitSourceStore:
         self, repository: Path, remote: GitRemote, ref: str, commit: str, watch: Callable[[], None]
     ) -> None:
         names = list(await remote.list_refs(*candidate_ref_names(ref))) if ref else []
-        specs = [f"+{name}:{FetchQuarantine.REFS}/{n}" for n, name in enumerate(names) if not name.endswith("^{}")]
-        specs = specs or [f"+refs/heads/*:{FetchQuarantine.REFS}/*"]
+        specs = [f"+{name}:{GitFetchRollback.REFS}/{n}" for n, name in enumerate(names) if not name.endswith("^{}")]
+        specs = specs or [f"+refs/heads/*:{GitFetchRollback.REFS}/*"]
         for depth in _FETCH_DEPTHS:
             await remote.fetch(repository, *specs, depth=depth, watch=watch)
             if await asyncio.to_thread(self._object_type, repository, commit):

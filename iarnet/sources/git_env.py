@@ -33,7 +33,7 @@ _HARDENED_CONFIG: GitConfig = (
 
 
 @dataclass(frozen=True)
-class GitProgram:
+class GitExecutableConfig:
     """How to run Git on this machine.
 
     `git` and `ssh` are absolute paths (`ssh` is empty if it is not installed). `home` is an empty directory to use as
@@ -47,7 +47,9 @@ class GitProgram:
     proxy: str | None = None
 
 
-def build_git_env(program: GitProgram, *, repository: Path | None = None, config: GitConfig = ()) -> dict[str, str]:
+def build_git_env(
+    program: GitExecutableConfig, *, repository: Path | None = None, config: GitConfig = ()
+) -> dict[str, str]:
     """Build the complete environment of a Git subprocess.
 
     `config` holds additional Git configuration. It is passed in the environment so that credentials do not show in
@@ -78,7 +80,7 @@ def build_git_env(program: GitProgram, *, repository: Path | None = None, config
     return env | _config_to_env(_HARDENED_CONFIG + proxy + config)
 
 
-def pin_remote(url: RepositoryUrl, addresses: tuple[str, ...]) -> GitConfig:
+def pinned_remote_git_config(url: RepositoryUrl, addresses: tuple[str, ...]) -> GitConfig:
     """Return Git configuration that allows only the URL's protocol and pins its host to `addresses`.
 
     Pinning prevents DNS rebinding between the address check and the connection.
@@ -91,7 +93,7 @@ def pin_remote(url: RepositoryUrl, addresses: tuple[str, ...]) -> GitConfig:
 
 
 def build_ssh_command(
-    program: GitProgram, url: RepositoryUrl, address: str, *, key: Path | None, known_hosts: Path
+    program: GitExecutableConfig, url: RepositoryUrl, address: str, *, key: Path | None, known_hosts: Path
 ) -> str:
     """Build the value of `GIT_SSH_COMMAND`, which ignores the user's SSH configuration and keys.
 

@@ -36,12 +36,12 @@ _DISK_FULL = re.compile(r"(?m)^(?!remote:).*(No space left on device|Disk quota 
 _MALFORMED_OBJECT = re.compile(r"fsck error|in object [0-9a-f]{40}: ")
 
 
-def is_redirect(stderr: str) -> bool:
+def is_git_redirect_error(stderr: str) -> bool:
     """Return whether Git's stderr reports an HTTP redirect."""
     return bool(_REDIRECT.search(stderr))
 
 
-def is_unknown_object(stderr: str) -> bool:
+def is_unknown_git_object_error(stderr: str) -> bool:
     """Return whether the server does not have the requested commit or refuses to serve it by SHA."""
     return bool(_NO_REF.search(stderr))
 
@@ -64,7 +64,7 @@ def classify_remote_git_error(stderr: str, *, where: str, authenticated: bool) -
     )
     if _NOT_ALLOWED.search(stderr):
         return InvalidUrl("This URL protocol is not allowed.", where=where, hint="Use https or ssh.")
-    if is_unknown_object(stderr):
+    if is_unknown_git_object_error(stderr):
         return RefNotFound("The repository has no such branch, tag or commit.", where=where, hint="Check the ref.")
     if _HOST_KEY.search(stderr):
         hint = "If the change is expected, remove the host from known_hosts in the sources directory."

@@ -86,7 +86,7 @@ class GitObjectReader:
         """
         found = self._listings(tree, limit, "-l")
         return sorted(
-            (i for prefix, lines in found for i in ls_tree.parse_entries(lines, prefix)), key=lambda i: i.path
+            (i for prefix, lines in found for i in ls_tree.parse_ls_tree_entries(lines, prefix)), key=lambda i: i.path
         )
 
     def index_files(self, tree: str, *, limit: int) -> dict[str, str]:
@@ -136,7 +136,9 @@ class GitObjectReader:
 
     def _listings(self, tree: str, limit: int, *options: str, prefix: str = "") -> list[tuple[str, list[str]]]:
         """Return (path prefix, lines) for the tree and for each fetched submodule."""
-        lines = ls_tree.split_listing(self._read_listing(limit, "ls-tree", "-r", "-z", "--full-tree", *options, tree))
+        lines = ls_tree.split_ls_tree_output(
+            self._read_listing(limit, "ls-tree", "-r", "-z", "--full-tree", *options, tree)
+        )
         found = [(prefix, lines)]
         for line in ls_tree.submodule_lines(lines):
             meta, _, path = line.partition("\t")

@@ -44,7 +44,7 @@ class TreeEntry(NamedTuple):
         return self.mode == "100755"
 
 
-def split_listing(raw: bytes) -> list[str]:
+def split_ls_tree_output(raw: bytes) -> list[str]:
     """Split raw output into lines of the form `<mode> <type> <sha><TAB><path>`.
 
     Raises:
@@ -65,7 +65,7 @@ def split_listing(raw: bytes) -> list[str]:
     return found
 
 
-def parse_entries(listing: Iterable[str], prefix: str) -> list[TreeEntry]:
+def parse_ls_tree_entries(listing: Iterable[str], prefix: str) -> list[TreeEntry]:
     """Parse listing lines, with or without sizes (`-l`), and prepend `prefix` to each path."""
     found: list[TreeEntry] = []
     for line in listing:

@@ -12,15 +12,21 @@ from urllib.parse import urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
 from iarnet.secrets.base import SecretStore, credential_secret_name
-from iarnet.sources.git_env import GitConfig, GitProgram, build_git_env, build_ssh_command, pin_remote
+from iarnet.sources.git_env import (
+    GitConfig,
+    GitExecutableConfig,
+    build_git_env,
+    build_ssh_command,
+    pinned_remote_git_config,
+)
 from iarnet.sources.git_errors import (
     classify_remote_git_error,
-    is_redirect,
-    is_unknown_object,
+    is_git_redirect_error,
+    is_unknown_git_object_error,
     not_a_repository_error,
 )
-from iarnet.sources.process import ProcessResult, run_process
 from iarnet.sources.ssrf_guard import reject_private_addresses, resolve_repository_host
+from iarnet.sources.subprocess_runner import ProcessResult, run_process
 from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
 _MAX_ATTEMPTS = 4
@@ -44,7 +50,7 @@ class GitRemoteConnector:
     `keys` is a private directory for temporary SSH key files and `known_hosts`.
     """
 
-    program: GitProgram
+    program: GitExecutableConfig
     policy: GitUrlPolicy
     keys: Path
     secrets: SecretStore | None
@@ -143,9 +149,9 @@ class GitRemote:
         for _ in range(_MAX_ATTEMPTS):
             argv = [self.connector.program.git, *args(self.url.text)]
             result = await run_process(argv, env=self._environment(repository), watch=watch)
-            if result.returncode == 0 or (allow_missing and is_unknown_object(result.stderr)):
+            if result.returncode == 0 or (allow_missing and is_unknown_git_object_error(result.stderr)):
                 return result
-            if not is_redirect(result.stderr):
+            if not is_git_redirect_error(result.stderr):
                 break
             await self._follow_redirect()
         raise self._to_error(result.stderr)
@@ -159,7 +165,7 @@ class GitRemote:
         return not_a_repository_error(directory) if is_directory and isinstance(found, RepositoryNotFound) else found
 
     def _environment(self, repository: Path | None = None) -> dict[str, str]:
-        config = pin_remote(self.url, self.addresses) + self.access.header
+        config = pinned_remote_git_config(self.url, self.addresses) + self.access.header
         env = build_git_env(self.connector.program, repository=repository, config=config)
         if self.url.scheme != "ssh":
             return env

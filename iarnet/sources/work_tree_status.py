@@ -3,8 +3,8 @@
 import tempfile
 from pathlib import Path
 
-from iarnet.sources.git_env import GitProgram, build_git_env
-from iarnet.sources.process import run_process
+from iarnet.sources.git_env import GitExecutableConfig, build_git_env
+from iarnet.sources.subprocess_runner import run_process
 
 _GIT_PATHS = ("index", "objects", "info/exclude")
 _STATUS_ARGS = ("status", "--porcelain", "--no-renames", "--untracked-files=normal", "--ignore-submodules=all")
@@ -26,7 +26,7 @@ async def count_uncommitted_changes(directory: Path, subdir: str = "", *, git: s
     """
     with tempfile.TemporaryDirectory(prefix="iarnet-") as name:
         git_dir = Path(name)
-        program = GitProgram(git, "", git_dir)
+        program = GitExecutableConfig(git, "", git_dir)
         paths = [word for git_path in _GIT_PATHS for word in ("--git-path", git_path)]
         env = build_git_env(program) | {"GIT_DIR": str(directory / ".git")}
         resolved = await run_process(

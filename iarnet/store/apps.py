@@ -159,9 +159,9 @@ def app_not_found_error(name: str) -> NotFound:
 def stale_epoch_error(app: App, epoch: int) -> StaleEpoch:
     """Return the error for a write from a change that a newer one has superseded."""
     return StaleEpoch(
-        f"A newer change of {app.name} has started (epoch {app.epoch}; this change has epoch {epoch}).",
+        f"Epoch {epoch} of {app.name} was superseded by a newer change (epoch {app.epoch}).",
         where=app.name,
-        hint="This deployment was superseded. Check the app's latest deployment.",
+        hint=f"Follow the newer change with `iarnet status {app.name}`.",
     )
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import datetime, timedelta
 from typing import Protocol
 
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
@@ -81,7 +81,7 @@ class AppRepository(Protocol):
 class DeploymentRepository(Protocol):
     """Storage of deployments with their plans and requests. Writes are idempotent."""
 
-    async def begin(self, begin: BeginInput) -> Deployment:
+    async def begin(self, begin: BeginChangeInput) -> Deployment:
         """Increment the app's epoch and record a deployment. The same `run_id` returns the same deployment.
 
         If `begin.git` is set, the app is created as by `AppRepository.create`. The app's status is set according to

@@ -6,7 +6,7 @@ from typing import Any
 from sqlalchemy import Connection, Result, Row, bindparam, func, select, update
 
 from iarnet.errors import NotFound, StaleEpoch
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import App, AppStatus
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.plan import ChangeCause, Plan
@@ -42,7 +42,7 @@ class SqlDeploymentRepository:
         self._database = database
         self._clock = clock
 
-    async def begin(self, begin: BeginInput) -> Deployment:
+    async def begin(self, begin: BeginChangeInput) -> Deployment:
         """Insert the deployment and increment the app's epoch in one serializable transaction."""
         now = self._clock()
         return await self._database.write_serializable(lambda connection: _begin(connection, begin, now))
@@ -120,7 +120,7 @@ class SqlDeploymentRepository:
         )
 
 
-def _begin(connection: Connection, begin: BeginInput, now: datetime) -> Deployment:
+def _begin(connection: Connection, begin: BeginChangeInput, now: datetime) -> Deployment:
     if existing := _find_by_run(connection, begin.run_id):
         return existing
     app = _get_or_create_app(connection, begin, now)
@@ -153,7 +153,7 @@ def _rollback_revision(app: App, newest: Row[Any] | None) -> int:
     return int(newest.previous_revision)
 
 
-def _get_or_create_app(connection: Connection, begin: BeginInput, now: datetime) -> App:
+def _get_or_create_app(connection: Connection, begin: BeginChangeInput, now: datetime) -> App:
     if begin.git is None:
         return read_app(connection, begin.app)
     return create_app(connection, name=begin.app, git=begin.git, title="", now=now)
@@ -170,9 +170,9 @@ def _require_not_superseded(connection: Connection, deployment: Deployment) -> N
     newest = _select_newest(connection, deployment.app).one()
     if newest.epoch > deployment.epoch:
         raise StaleEpoch(
-            f"Deployment {deployment.id} was superseded by {newest.id}.",
+            f"Deployment {deployment.id} was superseded by a newer change ({newest.id}).",
             where=deployment.id,
-            hint="Check the newer deployment.",
+            hint=f"Follow the newer change with `iarnet status {deployment.app}`.",
         )
 
 

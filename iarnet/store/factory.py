@@ -8,9 +8,9 @@ from sqlalchemy.exc import ArgumentError
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
+from iarnet.store.schema_upgrade import upgrade_schema
 from iarnet.store.sql import SqlStore
 from iarnet.store.sqlite import SqliteDatabase
-from iarnet.store.upgrade import upgrade_schema
 
 
 async def open_store(url: str, clock: Clock) -> SqlStore:

@@ -12,7 +12,7 @@ from iarnet.store.apps import app_not_found_error, read_app, stale_epoch_error
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import activate_lease, release_leases
-from iarnet.store.statements import delete_rows, excluded_columns, select_rows, upsert_row
+from iarnet.store.statements import delete_rows, on_conflict_excluded_columns, select_rows, upsert_row
 from iarnet.store.tables import apps, instances
 
 _ALL = select(instances).order_by(instances.c.name, instances.c.provider_id)
@@ -21,7 +21,7 @@ _NEWEST_SPEC = select(instances.c.spec).order_by(instances.c.epoch.desc(), insta
 
 # Locks the app's row, so that no newer change can start between the epoch check and the write.
 _EPOCH = select(apps.c.epoch).with_for_update(read=True)
-_SAME_APP = instances.c.app == excluded_columns(instances).app
+_SAME_APP = instances.c.app == on_conflict_excluded_columns(instances).app
 _HOLDER = select(instances.c.app)
 
 _STORED_FOR_UPDATE = select(instances.c.instance, instances.c.spec).with_for_update()

@@ -8,7 +8,7 @@ from sqlalchemy import Connection, Row, and_, bindparam, delete, func, not_, or_
 
 from iarnet.errors import InsufficientCapacity, InvalidInput, NotFound, SpecMismatch
 from iarnet.models.lease import HostPort, Lease
-from iarnet.models.quantity import format_millis, format_size
+from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.resources import Resources
 from iarnet.store import tables
 from iarnet.store.base import Clock
@@ -187,7 +187,7 @@ def _require_capacity(
     for key in _ENFORCED_RESOURCES:
         needed, free = getattr(after, key), getattr(limit, key) - getattr(others, key)
         if needed > max(free, getattr(before, key)):
-            format_amount = format_millis if key.endswith("millis") else format_size
+            format_amount = format_milli_units if key.endswith("millis") else format_size
             requested, available, total = map(format_amount, (needed, max(0, free), getattr(limit, key)))
             size = f"{requested} requested, {available} free of {total}"
             raise InsufficientCapacity(

@@ -8,12 +8,18 @@ from iarnet.errors import AlreadyExists
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.store.base import MAX_CLOCK_SKEW
 from iarnet.store.database import Database
-from iarnet.store.statements import delete_rows, excluded_columns, insert_if_absent, select_rows, upsert_row
+from iarnet.store.statements import (
+    delete_rows,
+    insert_if_absent,
+    on_conflict_excluded_columns,
+    select_rows,
+    upsert_row,
+)
 from iarnet.store.tables import provider_states, registrations
 
 _REGISTRATIONS = select(registrations.c.registration).order_by(registrations.c.id)
 _STATES = select(provider_states.c.state).order_by(provider_states.c.id)
-_NOT_OLDER = provider_states.c.seen_at <= excluded_columns(provider_states).seen_at
+_NOT_OLDER = provider_states.c.seen_at <= on_conflict_excluded_columns(provider_states).seen_at
 _REPLACE_FUTURE_STATE = update(provider_states).where(
     provider_states.c.id == bindparam("provider_id"), provider_states.c.seen_at > bindparam("latest")
 )

@@ -35,7 +35,7 @@ def upsert_row(
 ) -> bool:
     """Insert a row or update the one with this key, and return whether a row was written.
 
-    `where` restricts the update. It can compare the existing row with `excluded_columns(table)`.
+    `where` restricts the update. It can compare the existing row with `on_conflict_excluded_columns(table)`.
     """
     statement = _build_upsert(_dialect_insert(connection), table, tuple(key), tuple(values), where)
     return connection.execute(statement, key | values).rowcount > 0
@@ -46,7 +46,7 @@ def insert_if_absent(connection: Connection, table: Table, values: dict[str, Any
     connection.execute(_build_insert_if_absent(_dialect_insert(connection), table), values)
 
 
-def excluded_columns(table: Table) -> Any:
+def on_conflict_excluded_columns(table: Table) -> Any:
     """Return the columns of the proposed row in an ON CONFLICT clause."""
     return table.alias("excluded").c
 
@@ -74,7 +74,7 @@ def _dialect_insert(connection: Connection) -> Any:
 def _build_upsert(
     insert: Any, table: Table, key: tuple[str, ...], values: tuple[str, ...], where: ColumnElement[bool] | None
 ) -> Any:
-    new = excluded_columns(table)
+    new = on_conflict_excluded_columns(table)
     change = {name: new[name] for name in values}
     return insert(table).on_conflict_do_update(index_elements=key, set_=change, where=where)
 

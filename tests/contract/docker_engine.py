@@ -15,7 +15,7 @@ from typing import Any
 import docker
 import docker.errors
 
-from iarnet.providers.docker.spec import OWNER_LABEL
+from iarnet.providers.docker.container_spec import OWNER_LABEL
 from tests.conftest import skip_missing
 
 IMAGE = "busybox:stable"

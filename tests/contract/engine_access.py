@@ -7,7 +7,7 @@ from itertools import count
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.docker_engine.connection import EngineConnection, TlsFiles
+from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from tests.integration.remote_engine import CertificateAuthority, Relay, mutual_tls, relay, ssh_host
 
@@ -19,8 +19,8 @@ class EngineAccess:
     `relay` is the proxy that the connections to a remote engine pass through.
     """
 
-    connect: Callable[[], EngineConnection]
-    connect_unreachable: Callable[[], EngineConnection]
+    connect: Callable[[], DockerEngineConnection]
+    connect_unreachable: Callable[[], DockerEngineConnection]
     relay: Relay | None = None
 
 
@@ -34,7 +34,9 @@ async def open_engine_access(transport: str, engine: str, directory: Path) -> As
 
 @asynccontextmanager
 async def _by_socket(engine: str, directory: Path) -> AsyncIterator[EngineAccess]:
-    yield EngineAccess(lambda: EngineConnection(engine), lambda: EngineConnection(f"unix://{directory}/none.sock"))
+    yield EngineAccess(
+        lambda: DockerEngineConnection(engine), lambda: DockerEngineConnection(f"unix://{directory}/none.sock")
+    )
 
 
 @asynccontextmanager
@@ -47,8 +49,8 @@ async def _by_tls(engine: str, directory: Path) -> AsyncIterator[EngineAccess]:
         file.write_text(text)
     async with relay(engine, mutual_tls(authority, server_directory)) as proxy:
         yield EngineAccess(
-            lambda: EngineConnection(f"tcp://127.0.0.1:{proxy.port}", tls=files),
-            lambda: EngineConnection("tcp://127.0.0.1:1", tls=files),
+            lambda: DockerEngineConnection(f"tcp://127.0.0.1:{proxy.port}", tls=files),
+            lambda: DockerEngineConnection("tcp://127.0.0.1:1", tls=files),
             proxy,
         )
 
@@ -62,9 +64,9 @@ async def _by_ssh(engine: str, directory: Path) -> AsyncIterator[EngineAccess]:
         url = urlsplit(host.url)._replace(netloc=f"{urlsplit(host.url).username}@{server}").geturl()
         login, numbers = SshLogin(directory / "user", known_hosts), count()
 
-        def connection(url: str) -> EngineConnection:
+        def connection(url: str) -> DockerEngineConnection:
             tunnel_directory = directory / str(next(numbers))
             tunnel_directory.mkdir()
-            return EngineConnection(url, tunnel=SshTunnel(url, login, tunnel_directory))
+            return DockerEngineConnection(url, tunnel=SshTunnel(url, login, tunnel_directory))
 
         yield EngineAccess(lambda: connection(url), lambda: connection(f"{url}.missing"), proxy)

@@ -25,10 +25,10 @@ class RecordingGateway(NoopGateway):
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
         self.services = tuple(services)
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         self.admitted.add(instance.name)
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         self.admitted.discard(instance)
 
 

@@ -10,17 +10,17 @@ from typing import Any, Protocol
 
 import docker
 
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.models.component import EnvVar
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import Provider
+from iarnet.providers.docker.container_spec import OWNER_LABEL, container_config
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.spec import OWNER_LABEL, container_config
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.docker_engine import IMAGE, engine_url, exec_output, sweep, sweeping_client
 from tests.contract.engine_access import EngineAccess
@@ -223,7 +223,7 @@ class DockerHarness:
     ) -> None:
         self.url = url
         self._access = access or EngineAccess(
-            lambda: EngineConnection(url), lambda: EngineConnection("unix:///nonexistent/docker.sock")
+            lambda: DockerEngineConnection(url), lambda: DockerEngineConnection("unix:///nonexistent/docker.sock")
         )
         self.client = client
         self.owner = owner
@@ -239,7 +239,9 @@ class DockerHarness:
         # A remote engine needs a base image for its gateway container.
         return self.connected(connection, None if connection.local else GatewayImage("debian:bookworm-slim"))
 
-    def connected(self, connection: EngineConnection, gateway_image: GatewayImage | None = None) -> DockerProvider:
+    def connected(
+        self, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
+    ) -> DockerProvider:
         info = ProviderInfo(id="docker-under-test", name="Docker", type="docker")
         provider = DockerProvider(
             info, connection, owner=self.owner, secrets=PlainSecrets(), gateway=True, gateway_image=gateway_image

@@ -18,7 +18,7 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.instances import InstanceActivities
 from iarnet.errors import Conflict, ProviderError, SpecMismatch, StaleEpoch
-from iarnet.models.activity_io import BeginInput, OperationInput
+from iarnet.models.activity_io import BeginChangeInput, OperationInput
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import Lease
@@ -72,7 +72,7 @@ class InstanceOperationsMachine(RuleBasedStateMachine):
     @rule()
     def begin(self) -> None:
         run_id = f"{self.app}-{self.epoch}"
-        begin = BeginInput(app=self.app, cause="deploy", workflow_id=f"change.{self.app}", run_id=run_id)
+        begin = BeginChangeInput(app=self.app, cause="deploy", workflow_id=f"change.{self.app}", run_id=run_id)
         self.epoch = self._run(self.store.deployments.begin(begin)).epoch
 
     @rule(version=VERSIONS, faults=FAULTS, twice=st.booleans())

@@ -199,8 +199,8 @@ async def test_unreachable_provider_raises_in_every_call(harness: ProviderHarnes
         provider.ensure_network(harness.app),
         provider.remove(spec.name, 1),
         provider.release(harness.app, 1),
-        provider.list_managed(harness.owner),
-        provider.remove_managed(ManagedResource(kind="network", id="any", name="any", app=harness.app), 1),
+        provider.list_managed_objects(harness.owner),
+        provider.remove_managed_object(ManagedResource(kind="network", id="any", name="any", app=harness.app), 1),
         provider.restart(spec.name),
         provider.inspect(spec.name),
         provider.list_instances(harness.owner),
@@ -378,7 +378,7 @@ async def test_listing_is_by_owner_and_app(harness: ProviderHarness) -> None:
 async def test_lists_and_removes_managed_resources(harness: ProviderHarness) -> None:
     volumes = (Volume(name="data", path="/data"),)
     instance = await harness.provider.deploy(instance_spec(harness, "db", volumes=volumes, epoch=3))
-    resources = {b.kind: b for b in await harness.provider.list_managed(harness.owner)}
+    resources = {b.kind: b for b in await harness.provider.list_managed_objects(harness.owner)}
     assert {kind: (b.name, b.app, b.misnamed) for kind, b in resources.items() if kind != "network"} == {
         "instance": (instance.name, harness.app, False),
         "volume": ("db/data", harness.app, False),
@@ -387,24 +387,24 @@ async def test_lists_and_removes_managed_resources(harness: ProviderHarness) -> 
     found = resources["instance"].instance
     assert found is not None
     assert (found.id, found.state, found.epoch, found.spec_hash) == (instance.id, "running", 3, instance.spec_hash)
-    assert await harness.provider.list_managed("nobody") == []
+    assert await harness.provider.list_managed_objects("nobody") == []
 
     with pytest.raises(Conflict):
-        await harness.provider.remove_managed(resources["network"], 3)
+        await harness.provider.remove_managed_object(resources["network"], 3)
     for kind in ("instance", "volume", "network"):
         with pytest.raises(StaleEpoch):
-            await harness.provider.remove_managed(resources[kind], 2)
+            await harness.provider.remove_managed_object(resources[kind], 2)
         for _ in range(2):
-            await harness.provider.remove_managed(resources[kind], 3)
-    assert await harness.provider.list_managed(harness.owner) == []
+            await harness.provider.remove_managed_object(resources[kind], 3)
+    assert await harness.provider.list_managed_objects(harness.owner) == []
 
 
 async def test_remove_managed_spares_replacement_with_same_name(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
-    (before,) = [b for b in await harness.provider.list_managed(harness.owner) if b.kind == "instance"]
+    (before,) = [b for b in await harness.provider.list_managed_objects(harness.owner) if b.kind == "instance"]
     await harness.remove_externally(instance.name)
     again = await harness.provider.deploy(instance_spec(harness))
-    await harness.provider.remove_managed(before, 1)
+    await harness.provider.remove_managed_object(before, 1)
     assert [i.id for i in await harness.provider.list_instances(harness.owner)] == [again.id]
 
 

@@ -6,7 +6,7 @@ import anyio._backends._asyncio  # noqa: F401
 import git  # noqa: F401
 
 import api.app  # noqa: F401
-import iarnet.analysis.ecosystems.catalog
+import iarnet.analysis.ecosystems.detector_registry
 import iarnet.analysis.engine
 import iarnet.cli.main
 import iarnet.store.alembic_runner  # noqa: F401

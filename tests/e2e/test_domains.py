@@ -66,7 +66,7 @@ def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeP
     url = f"https://named.localhost:{HTTPS_PORT}"
     assert f"{url} -> named/web:8080: ready" in running.ok("domains", "add", "named.localhost", "named", "web").out
     assert f"{url} -> web  ready" in running.ok("status", "named").out
-    with Browser(running.ok("authority").out) as browser:
+    with Browser(running.ok("ca").out) as browser:
         answer = browser.get("named.localhost")
         assert (answer.text.strip(), answer.http_version) == ("one", "HTTP/2")
         moved = browser.get("named.localhost", "/a?b=c", tls=False)

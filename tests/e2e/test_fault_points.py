@@ -16,7 +16,7 @@ import httpx
 import psutil
 import pytest
 
-from iarnet.planning.batches import MIN_BATCH_SIZE
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.runtime.fault_injection import FAULT_POINTS
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import render_manifest, worker

@@ -15,7 +15,7 @@ from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import Done, NodeProcess, until
 from tests.e2e.repository import repository
 from tests.replay.incompatible import DeployApp
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.replay import replay_workflow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]

@@ -20,7 +20,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import HTTP, NodeProcess, until
 from workers.node import run_node
-from workers.process import data_directory, mode
+from workers.process import data_directory, node_mode
 
 pytestmark = pytest.mark.e2e
 
@@ -90,7 +90,7 @@ LOST = "iarnet-traced-one-r1-0"
 def in_memory() -> None:
     """Run a node with the `memory` provider until SIGTERM. SIGUSR1 removes an instance."""
     environ = dict(os.environ)
-    settings = mode.resolve_mode(load_settings(None, environ, {}).settings, environ)
+    settings = node_mode.resolve_node_mode(load_settings(None, environ, {}).settings, environ)
 
     async def run_until_stopped() -> None:
         stop, provider = asyncio.Event(), MemoryProvider(home=settings.node_name)

@@ -17,7 +17,7 @@ from typing import Any
 import httpx
 
 from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
@@ -163,7 +163,7 @@ class GatewayHarness:
         await replica.start()
         self._replicas.append(replica)
         if admitted:
-            await self.gateway.admit(instance(replica))
+            await self.gateway.admit_endpoint(instance(replica))
         return replica
 
     async def counter(self, name: str) -> int:
@@ -204,7 +204,7 @@ class GatewayHarness:
             PROVIDER,
             self.ads,
             admin,
-            DomainSync(self.store.domains, self.secrets, self.ads, self.ingress, is_local=self.is_local),
+            IngressDomainSync(self.store.domains, self.secrets, self.ads, self.ingress, is_local=self.is_local),
             health_log=self.paths.health_log,
             access_log=self.paths.access_log,
             publish_address=self.publish_address,

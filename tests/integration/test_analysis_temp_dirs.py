@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from iarnet.analysis_service.temp_dirs import extract_tree
+from iarnet.analysis_service.temp_dirs import extract_git_tree
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSourceStore
 from tests.e2e.repository import repository
@@ -17,6 +17,6 @@ async def test_extracts_only_symlinks_that_stay_inside(tmp_path: Path) -> None:
     source = await sources.fetch("shop", git, await sources.resolve(git))
     checkout = tmp_path / "checkout"
     checkout.mkdir()
-    await extract_tree(sources, "shop", source.tree, "", checkout)
+    await extract_git_tree(sources, "shop", source.tree, "", checkout)
     assert {each.name for each in checkout.iterdir()} == {"main.py", "inside"}
     assert (checkout / "inside").read_text() == "print()\n"

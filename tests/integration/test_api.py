@@ -27,7 +27,7 @@ from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.errors import InstanceExited, NotFound, NothingToRun
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import Component
@@ -85,7 +85,7 @@ class StubActivities:
         return AnalyzeResult(app=request.app, tree=TREE, components=("web", "db"), edges=1, cached=False)
 
     @activity.defn
-    async def begin(self, begin: BeginInput) -> Deployment:
+    async def begin(self, begin: BeginChangeInput) -> Deployment:
         return await self.store.deployments.begin(begin)
 
     @activity.defn
@@ -129,7 +129,9 @@ class Change:
 
     async def change(self, request: ChangeRequest) -> ChangeResult:
         info = workflow.info()
-        begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
+        begin = BeginChangeInput(
+            app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id
+        )
         deployment = await workflow.execute_activity_method(StubActivities.begin, begin, **ACTIVITY_OPTIONS)
         self._progress = DeploymentProgress(app=request.app, deployment_id=deployment.id, step="waiting")
         await workflow.wait_condition(lambda: self._released)
@@ -356,7 +358,7 @@ async def shop(node: ServedApi) -> ServedApi:
     await node.store.apps.create("shop", GitSource(url=URL))
     expected = ChangeRequest(app="shop", revision=1)
     deployment = await node.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=expected)
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="old", request=expected)
     )
     for number in (1, 2):
         await node.store.revisions.save(

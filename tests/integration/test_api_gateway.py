@@ -13,7 +13,7 @@ from temporalio.client import Client
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.gateway.envoy.process import local
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, Port
 from iarnet.providers.memory.provider import MemoryProvider
@@ -153,7 +153,7 @@ async def test_rolls_back_write_without_envoy(
 async def _store_deployment(harness: GatewayHarness) -> None:
     store, now = harness.store, datetime.now(UTC)
     begun = await store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1")
     )
     component = Component(name="api", kind="api", image="api", ports=(Port(port=harness.port),))
     commit = tree = "c" * 40

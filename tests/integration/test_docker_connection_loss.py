@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 from temporalio.worker import ActivityInboundInterceptor, ExecuteActivityInput
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.connection import DockerEngineConnection
 from tests.contract.docker_engine import engine_url
 from tests.e2e.socket_proxy import proxy_docker_socket
 from tests.unit.activities.test_errors import interceptor, is_final
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.docker
 class PingActivity(ActivityInboundInterceptor):
     """An activity that pings the engine."""
 
-    def __init__(self, engine: EngineClient) -> None:
+    def __init__(self, engine: DockerEngineClient) -> None:
         self._engine = engine
 
     async def execute_activity(self, input: ExecuteActivityInput) -> Any:
@@ -27,7 +27,7 @@ class PingActivity(ActivityInboundInterceptor):
 async def test_brief_outages_do_not_accumulate() -> None:
     """A long step may see many brief outages. A sustained outage still fails it."""
     with proxy_docker_socket(engine_url()) as proxy:
-        engine = EngineClient(EngineConnection(proxy.url))
+        engine = DockerEngineClient(DockerEngineConnection(proxy.url))
         retry_interceptor = interceptor(PingActivity(engine))
 
         async def fails_permanently(attempt: int) -> bool:

@@ -6,9 +6,9 @@ import pytest
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.reconciliation import ManagedResource
+from iarnet.providers.docker.container_spec import APP_LABEL, EPOCH_LABEL, NAME_LABEL, OWNER_LABEL, instance_labels
 from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
 from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.spec import APP_LABEL, EPOCH_LABEL, NAME_LABEL, OWNER_LABEL, instance_labels
 from tests.contract.docker_engine import IMAGE, sweep
 from tests.contract.provider_harness import DockerHarness, docker_harness, instance_spec
 
@@ -29,11 +29,13 @@ def create_container(harness: DockerHarness, name: str, **labels: str) -> str:
 async def test_container_with_copied_labels_is_misnamed(harness: DockerHarness) -> None:
     created = await harness.provider.deploy(instance_spec(harness))
     second = create_container(harness, f"second-{harness.owner}", **instance_labels(instance_spec(harness)))
-    resources = {b.id: b for b in await harness.provider.list_managed(harness.owner) if b.kind == "instance"}
+    resources = {b.id: b for b in await harness.provider.list_managed_objects(harness.owner) if b.kind == "instance"}
     assert {id: b.misnamed for id, b in resources.items()} == {created.id: False, second: True}
     assert [i.id for i in await harness.provider.list_instances(harness.owner)] == [created.id]
-    await harness.provider.remove_managed(resources[second], 1)
-    assert [b.id for b in await harness.provider.list_managed(harness.owner) if b.kind == "instance"] == [created.id]
+    await harness.provider.remove_managed_object(resources[second], 1)
+    assert [b.id for b in await harness.provider.list_managed_objects(harness.owner) if b.kind == "instance"] == [
+        created.id
+    ]
 
 
 async def test_ignores_objects_with_invalid_labels(harness: DockerHarness) -> None:
@@ -47,12 +49,12 @@ async def test_ignores_objects_with_invalid_labels(harness: DockerHarness) -> No
     invalid_epoch = create_container(harness, name, **(labels | {EPOCH_LABEL: "the last"}))
     invalid_app = create_container(harness, f"odd-{harness.owner}", **(labels | {APP_LABEL: "No Name"}))
     network = harness.client.create_network(f"plain-{harness.owner}", labels={OWNER_LABEL: harness.owner})["Id"]
-    assert await harness.provider.list_managed(harness.owner) == []
+    assert await harness.provider.list_managed_objects(harness.owner) == []
     unmanaged = ManagedResource(kind="network", id=network, name="any", app=harness.app)
     harness.client.create_network(f"other-{harness.owner}", labels={OWNER_LABEL: f"{harness.owner}-other"})
     (other,) = [n["Id"] for n in harness.client.networks(names=[f"other-{harness.owner}"])]
     with pytest.raises(SpecMismatch):
-        await harness.provider.remove_managed(unmanaged.model_copy(update={"id": other}), 1)
+        await harness.provider.remove_managed_object(unmanaged.model_copy(update={"id": other}), 1)
     remaining = {
         c["Id"] for c in harness.client.containers(all=True, filters={"label": f"{OWNER_LABEL}={harness.owner}"})
     }
@@ -73,7 +75,7 @@ async def test_sweep_evicts_unlabeled_container_from_test_network(harness: Docke
 async def test_lists_gateway_container_by_provider_id(harness: DockerHarness) -> None:
     labels = {OWNER_LABEL: harness.owner, GATEWAY_LABEL: "any"}
     created = create_container(harness, DockerNames(harness.owner).gateway_container("box"), **labels)
-    (gateway,) = await harness.provider.list_managed(harness.owner)
+    (gateway,) = await harness.provider.list_managed_objects(harness.owner)
     assert (gateway.kind, gateway.id, gateway.name, gateway.app) == ("gateway", created, "box", "")
-    await harness.provider.remove_managed(gateway, 0)
-    assert await harness.provider.list_managed(harness.owner) == []
+    await harness.provider.remove_managed_object(gateway, 0)
+    assert await harness.provider.list_managed_objects(harness.owner) == []

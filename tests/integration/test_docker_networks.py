@@ -16,16 +16,16 @@ import psutil
 import pytest
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Service
-from iarnet.monitoring.address_repair import ServiceAddressRepairer
+from iarnet.monitoring.service_network_repair import ServiceNetworkRepairer
+from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.network import free_subnets
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.spec import OWNER_LABEL
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import exec_output, prune_networks
 from tests.contract.provider_harness import (
@@ -94,7 +94,7 @@ async def test_pool_covered_by_interface_is_exhausted(harness: DockerHarness, in
     pool = _preferred_subnet(harness)
     info = ProviderInfo(id="small-pool", name="Docker", type="docker")
     provider = DockerProvider(
-        info, EngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), network_pool=str(pool)
+        info, DockerEngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), network_pool=str(pool)
     )
     with _interface(interface(), pool), pytest.raises(InsufficientCapacity, match=str(pool)) as error:
         await provider.deploy(instance_spec(harness))
@@ -106,7 +106,7 @@ async def test_pool_covered_by_interface_is_exhausted(harness: DockerHarness, in
 async def test_remote_engine_ignores_local_interfaces(harness: DockerHarness) -> None:
     preferred = _preferred_subnet(harness)
     async with relay(harness.url) as engine:
-        remote = harness.connected(EngineConnection(f"tcp://127.0.0.1:{engine.port}"))
+        remote = harness.connected(DockerEngineConnection(f"tcp://127.0.0.1:{engine.port}"))
         with _interface(_other_interface(), preferred):
             await remote.deploy(instance_spec(harness))
             await remote.check_health()
@@ -161,7 +161,7 @@ async def test_address_repair_restores_service_addresses(harness: DockerHarness,
     store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
     await store.apps.create(harness.app, GitSource(url="https://example.org/app"))
     provider = harness.provider
-    addresses = ServiceAddressRepairer(provider, store.traffic)
+    addresses = ServiceNetworkRepairer(provider, store.traffic)
     await provider.ensure_network(harness.app)
     additional = await provider.ensure_network(harness.app, 1)
     fields = {"app": harness.app, "provider_id": provider.info.id, **dict(additional)}

@@ -12,7 +12,7 @@ from typing import Any
 import docker
 import pytest
 
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -30,10 +30,10 @@ from iarnet.models.instance import InstanceSpec, ListeningSocket, LogQuery, Port
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration
 from iarnet.models.resources import MIB, Resources
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.docker.spec import OWNER_LABEL
 from iarnet.providers.registry import DockerOptions, ProviderRegistry
 from tests.contract.docker_engine import IMAGE
 from tests.contract.provider_harness import (
@@ -100,7 +100,9 @@ async def test_rejected_memory_limit_has_hint(harness: DockerHarness) -> None:
 
 async def test_missing_secret_raises_not_found(harness: DockerHarness) -> None:
     info = ProviderInfo(id="no-secrets", name="Docker", type="docker")
-    provider = DockerProvider(info, EngineConnection(harness.url), owner=harness.owner, secrets=MissingSecrets())
+    provider = DockerProvider(
+        info, DockerEngineConnection(harness.url), owner=harness.owner, secrets=MissingSecrets()
+    )
     with pytest.raises(NotFound, match="app/password"):
         await provider.deploy(instance_spec(harness, env=(EnvVar(name="PASSWORD", secret="app/password"),)))
     assert await provider.list_instances(harness.owner) == []
@@ -678,7 +680,9 @@ def _registry_with_secret(harness: DockerHarness, value: str) -> ProviderRegistr
 
 def _provider(harness: DockerHarness, **options: Any) -> DockerProvider:
     info = ProviderInfo(id="docker-with-options", name="Docker", type="docker")
-    return DockerProvider(info, EngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), **options)
+    return DockerProvider(
+        info, DockerEngineConnection(harness.url), owner=harness.owner, secrets=PlainSecrets(), **options
+    )
 
 
 def _ipam(subnet: str) -> docker.types.IPAMConfig:

@@ -16,9 +16,9 @@ import pytest
 
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.firewall import PROBE_LABEL
-from iarnet.cli.doctor.result import CheckContext, CheckResult
+from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.config.settings import load_settings
-from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
 
@@ -55,11 +55,11 @@ def test_detects_blocking_rule_and_suggests_working_fix(pool: str, verdict: str,
     assert (check.state, check.message) == ("ok", "containers can reach the host")
 
 
-def _run_firewall_check(pool: str, directory: Path) -> CheckResult:
+def _run_firewall_check(pool: str, directory: Path) -> DoctorCheckResult:
     url = engine_url()
     flags = {"data_dir": str(directory), "docker.host": url, "docker.network_pool": pool}
     settings = load_settings(None, {}, flags, cwd=directory).settings
-    found = {check.name: check for check in check_docker(CheckContext(settings, os.environ, running=False))}
+    found = {check.name: check for check in check_docker(DoctorCheckContext(settings, os.environ, running=False))}
     client = docker.APIClient(base_url=url, version="auto")
     mine = {"label": PROBE_LABEL}
     left = [n for n in client.networks(filters=mine) if n["Name"].endswith(f".{os.getpid()}")]

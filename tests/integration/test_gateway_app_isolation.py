@@ -62,7 +62,7 @@ async def test_refresh_raises_only_for_its_own_app(harness: GatewayHarness) -> N
         await harness.gateway.refresh("shop")
         with pytest.raises(GatewayRefused, match=f"127.0.3.6:{port}"):
             await harness.gateway.refresh("other")
-        await harness.gateway.suspend("iarnet-shop-nobody-r1-0")
+        await harness.gateway.suspend_endpoint("iarnet-shop-nobody-r1-0")
     assert await http_get(f"http://127.0.3.7:{port}") == "503", "applied although another app was rejected"
     assert await http_get(f"{harness.url}/new") == replica.name
 

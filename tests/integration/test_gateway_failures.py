@@ -45,7 +45,7 @@ async def test_killed_envoy_restarts_with_same_configuration(harness: GatewayHar
         killed = time.perf_counter()
         await eventually_served_by(harness.url, first.name)
         print(f"\nEnvoy killed: next response after {time.perf_counter() - killed:.2f} s")
-        await harness.gateway.drain(first.name, 1.0)
+        await harness.gateway.drain_endpoint(first.name, 1.0)
         assert await http_get(harness.url) == "503"
     finally:
         supervisor.cancel()
@@ -54,7 +54,7 @@ async def test_killed_envoy_restarts_with_same_configuration(harness: GatewayHar
 async def test_ejects_dead_instance_without_node_involvement(harness: GatewayHarness) -> None:
     await harness.serve()
     first, second = await harness.replica(), await harness.replica(1, admitted=False)
-    await harness.gateway.admit(instance(second, revision=1))
+    await harness.gateway.admit_endpoint(instance(second, revision=1))
 
     async def is_ejected() -> bool:
         return (await harness.loads())[first.name].ejected
@@ -81,7 +81,7 @@ async def test_traffic_continues_while_node_is_down(harness: GatewayHarness) -> 
         accepted = await harness.counter("listener_manager.listener_modified")
         await harness.start_node()
         second = await harness.replica(1)
-        await harness.gateway.drain(first.name, WITHIN_S)
+        await harness.gateway.drain_endpoint(first.name, WITHIN_S)
         await first.stop()
         await load.wait_for_more()
     assert load.failed == []
@@ -138,7 +138,7 @@ async def test_rejected_change_reports_reason_and_keeps_serving(harness: Gateway
     assert await http_get(harness.url) == first.name
 
     second = await harness.replica(1)
-    await harness.gateway.suspend(first.name)
+    await harness.gateway.suspend_endpoint(first.name)
     assert await http_get(harness.url) == second.name
 
     blocker.close()
@@ -203,7 +203,7 @@ async def test_port_taken_during_downtime_affects_only_its_listener(
     await eventually_served_by(harness.url, first.name)
 
     second = await harness.replica(1)
-    await harness.gateway.suspend(first.name)
+    await harness.gateway.suspend_endpoint(first.name)
     assert await http_get(harness.url) == second.name
     reason = f"cannot open port {published}: cannot bind '127.0.0.1:{published}': Address already in use"
     for app in ("shop", ""):

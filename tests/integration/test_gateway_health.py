@@ -47,7 +47,7 @@ async def healthy_replica(harness: GatewayHarness, number: int = 0, *, admitted:
     replica = await harness.replica(number, admitted=False)
     replica.release.set()
     if admitted:
-        await harness.gateway.admit(instance(replica))
+        await harness.gateway.admit_endpoint(instance(replica))
     return replica
 
 
@@ -120,7 +120,7 @@ async def test_grpc_not_serving_instance_is_removed_and_restored(harness: Gatewa
     for server, replica in zip(servers, replicas, strict=True):
         server.states = {"shop.Api": SERVING}
         await server.start()
-        await harness.gateway.admit(instance(replica))
+        await harness.gateway.admit_endpoint(instance(replica))
     both = {replica.address for replica in replicas}
     assert await _grpc_backends(harness.port) == both
     servers[0].states["shop.Api"] = NOT_SERVING
@@ -157,7 +157,7 @@ async def test_check_request_matches_readiness_probe(harness: GatewayHarness) ->
 async def test_check_may_outlast_idle_timeout(harness: GatewayHarness) -> None:
     slow = await asyncio.start_server(_respond_slowly, "127.0.0.2", harness.port)
     await harness.serve(harness.service(health=http("/")))
-    await harness.gateway.admit(instance(Replica("iarnet-shop-api-r1-0", "127.0.0.2", harness.port)))
+    await harness.gateway.admit_endpoint(instance(Replica("iarnet-shop-api-r1-0", "127.0.0.2", harness.port)))
     assert await http_get(harness.url) == "late"
     slow.close()
 
@@ -170,7 +170,7 @@ async def test_replacement_under_load_loses_no_requests(harness: GatewayHarness)
         for number in range(1, 6):
             await load.wait_for_more(50)
             successor = await harness.replica(number)
-            await harness.gateway.drain(replica.name, WITHIN_S)
+            await harness.gateway.drain_endpoint(replica.name, WITHIN_S)
             await replica.stop()
             replica = successor
         await load.wait_for_more(50)
@@ -200,9 +200,9 @@ async def test_requests_wait_until_a_successor_has_passed_its_check(harness: Gat
     second = await harness.replica(1, admitted=False)
     async with ContinuousLoad(harness.url) as load:
         await load.wait_for_more(50)
-        await harness.gateway.drain(first.name, WITHIN_S, hold=True)
+        await harness.gateway.drain_endpoint(first.name, WITHIN_S, hold=True)
         await first.stop()
-        admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+        admission = asyncio.create_task(harness.gateway.admit_endpoint(instance(second)))
         await eventually(lambda: len(second.health_checks) > 0)
         completed = load.total
         await eventually(lambda: has_retried(harness, 40))
@@ -219,13 +219,13 @@ async def test_suspend_does_not_affect_held_endpoint(harness: GatewayHarness) ->
     """The provider reports that the held instance died, and requests still wait for its replacement."""
     await harness.serve(harness.service(health=TCP))
     first, other = await harness.replica(), await harness.replica(1)
-    await harness.gateway.drain(other.name, 0.2, hold=True)
-    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
-    await harness.gateway.suspend(first.name)
+    await harness.gateway.drain_endpoint(other.name, 0.2, hold=True)
+    await harness.gateway.drain_endpoint(first.name, WITHIN_S, hold=True)
+    await harness.gateway.suspend_endpoint(first.name)
     assert {e.state for e in await harness.store.traffic.list_endpoints("shop")} == {"held"}
     async with ContinuousLoad(harness.url) as load:
         await eventually(lambda: has_retried(harness, 20))
-        await harness.gateway.admit(instance(first))
+        await harness.gateway.admit_endpoint(instance(first))
         await load.wait_for_more(50)
     assert load.failed == []
 
@@ -235,9 +235,9 @@ async def test_suspend_does_not_affect_draining_endpoint(harness: GatewayHarness
     first = await harness.replica()
     slow = asyncio.create_task(http_get(f"{harness.url}/slow"))
     await first.busy.wait()
-    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    draining = asyncio.create_task(harness.gateway.drain_endpoint(first.name, WITHIN_S))
     await eventually(lambda: state_is(harness, "draining"))
-    await harness.gateway.suspend(first.name)
+    await harness.gateway.suspend_endpoint(first.name)
     assert await state_is(harness, "draining")
     first.release.set()
     await draining
@@ -251,8 +251,8 @@ async def test_connection_survives_suspension(harness: GatewayHarness) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", harness.port)
     writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nupgrade: websocket\r\n\r\n")
     assert b" 101 " in await reader.readuntil(b"\r\n\r\n")
-    await harness.gateway.suspend(first.name)
-    await harness.gateway.admit(instance(first))
+    await harness.gateway.suspend_endpoint(first.name)
+    await harness.gateway.admit_endpoint(instance(first))
     writer.write(b"still here")
     assert await reader.readexactly(10) == b"still here"
     writer.close()
@@ -264,20 +264,20 @@ async def test_admit_fails_if_check_does_not_pass(harness: GatewayHarness, monke
     first = await harness.replica(admitted=False)
     first.failing = True
     with pytest.raises(GatewayUnavailable, match="did not pass the gateway's health check") as raised:
-        await harness.gateway.admit(instance(first))
+        await harness.gateway.admit_endpoint(instance(first))
     assert raised.value.where == first.name
     first.failing = False
-    await harness.gateway.admit(instance(first))
+    await harness.gateway.admit_endpoint(instance(first))
     assert await http_get(harness.url) == first.name
 
 
 async def test_instance_suspended_during_admission_keeps_held_endpoint(harness: GatewayHarness) -> None:
     await harness.serve(harness.service(health=http("/slow")))
     first, second = await healthy_replica(harness), await harness.replica(1, admitted=False)
-    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
-    admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+    await harness.gateway.drain_endpoint(first.name, WITHIN_S, hold=True)
+    admission = asyncio.create_task(harness.gateway.admit_endpoint(instance(second)))
     await eventually(lambda: len(second.health_checks) > 0)
-    await harness.gateway.suspend(second.name)
+    await harness.gateway.suspend_endpoint(second.name)
     await asyncio.wait_for(admission, WITHIN_S / 2)
     assert await harness.gateway.health_check_results() == {}
     states = {e.instance: e.state for e in await harness.store.traffic.list_endpoints("shop")}
@@ -293,7 +293,7 @@ async def test_restarted_envoy_does_not_wait_for_hung_instance(harness: GatewayH
     hung = Replica("iarnet-app0-api-r1-0", "127.0.0.9", harness.port)
     await hung.start()
     hung.release.set()
-    await harness.gateway.admit(instance(hung, app="app0"))
+    await harness.gateway.admit_endpoint(instance(hung, app="app0"))
     hung.release.clear()
     await local.stop_envoy(harness.paths)
     harness.envoy = await local.start_envoy(harness.paths)
@@ -309,7 +309,7 @@ async def test_restarted_envoy_does_not_wait_for_hung_instance(harness: GatewayH
 async def test_unchecked_instance_is_not_reported_as_failing(harness: GatewayHarness) -> None:
     await harness.serve(harness.service(health=http("/slow")))
     first, second = await healthy_replica(harness), await harness.replica(1, admitted=False)
-    admission = asyncio.create_task(harness.gateway.admit(instance(second)))
+    admission = asyncio.create_task(harness.gateway.admit_endpoint(instance(second)))
     await eventually(lambda: len(second.health_checks) > 0)
     assert await harness.gateway.health_check_results() == {first.name: True, second.name: True}
     second.release.set()

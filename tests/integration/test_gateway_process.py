@@ -74,7 +74,7 @@ async def test_caps_file_sizes_without_a_node(tmp_path: Path, monkeypatch: pytes
     monkeypatch.setattr("iarnet.gateway.envoy.process.local._MAX_FILE_BYTES", 50_000)
     async with run_gateway_harness(tmp_path) as harness:
         admin, path = EnvoyAdminClient(harness.paths.admin), harness.paths.access_log
-        await access_log.set_sample_rate(admin, 1.0)
+        await access_log.set_access_log_sample_rate(admin, 1.0)
         await harness.serve()
         await harness.replica()
         async with ContinuousLoad(harness.url) as load:

@@ -11,7 +11,7 @@ import docker
 import pytest
 
 from iarnet.errors import ImageUnavailable, SpecMismatch
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
@@ -41,7 +41,7 @@ class RemoteGatewayHarness(GatewayHarness):
     """A gateway harness whose Envoy runs in the gateway container."""
 
     def _gateway(self) -> EnvoyGateway:
-        domain_sync = DomainSync(self.store.domains, self.secrets, self.ads, self.ingress)
+        domain_sync = IngressDomainSync(self.store.domains, self.secrets, self.ads, self.ingress)
         return EnvoyGateway(
             self.store.traffic,
             "local",
@@ -147,7 +147,7 @@ async def test_remote_gateway_routes_like_local_one(transport: Transport, owner:
         async with ContinuousLoad(harness.url) as load:
             await load.wait_for_more()
             new = await harness.replica(1)
-            await harness.gateway.drain(old.name, within_s=5)
+            await harness.gateway.drain_endpoint(old.name, within_s=5)
             await old.stop()
             await load.wait_for_more()
         assert load.failed == []

@@ -54,7 +54,7 @@ async def test_closing_streams_does_not_eject_only_active_instance(
     first = await harness.replica(0)
     _, last_client = await open_websocket(harness)
     second = await harness.replica(1)
-    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    draining = asyncio.create_task(harness.gateway.drain_endpoint(first.name, WITHIN_S))
     await eventually(lambda: is_only_backend(harness, second))
     streams = [await open_websocket(harness) for _ in range(5)]
     second.close_connections()
@@ -70,7 +70,7 @@ async def test_drain_waits_for_ejected_peer(harness: GatewayHarness, revision: i
     await harness.serve()
     first = await harness.replica(0)
     second = await harness.replica(1, admitted=False)
-    await harness.gateway.admit(instance(second, revision=revision))
+    await harness.gateway.admit_endpoint(instance(second, revision=revision))
     streams = [await open_websocket(harness) for _ in range(20)]
     second.close_connections()
 
@@ -82,7 +82,7 @@ async def test_drain_waits_for_ejected_peer(harness: GatewayHarness, revision: i
     else:
         await eventually(lambda: any(reader.at_eof() for reader, _ in streams))
     async with ContinuousLoad(harness.url) as load:
-        draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+        draining = asyncio.create_task(harness.gateway.drain_endpoint(first.name, WITHIN_S))
         await eventually(lambda: is_only_backend(harness, second))
         await load.wait_for_more()
     assert load.failed == []
@@ -97,7 +97,7 @@ async def test_requests_wait_while_only_active_instance_is_ejected(harness: Gate
     old = [await harness.replica(number) for number in (0, 1)]
     clients = [(await open_websocket(harness))[1] for _ in range(8)]
     last = await harness.replica(2)
-    draining = [asyncio.create_task(harness.gateway.drain(each.name, WITHIN_S)) for each in old]
+    draining = [asyncio.create_task(harness.gateway.drain_endpoint(each.name, WITHIN_S)) for each in old]
     await eventually(lambda: is_only_backend(harness, last))
     streams = [await open_websocket(harness) for _ in range(5)]
     last.close_connections()
@@ -137,7 +137,7 @@ async def start_udp_backend(harness: GatewayHarness, number: int) -> UdpBackend:
     _, backend = await asyncio.get_running_loop().create_datagram_endpoint(
         lambda: UdpBackend(replica), local_addr=(replica.address, replica.port)
     )
-    await harness.gateway.admit(instance(replica))
+    await harness.gateway.admit_endpoint(instance(replica))
     return backend
 
 
@@ -164,7 +164,7 @@ async def test_draining_udp_instance_can_reply_while_new_datagrams_are_rerouted(
         other.send(b"now")
         assert await received(other) == "iarnet-shop-api-r1-0"
         await start_udp_backend(harness, 1)
-        draining = asyncio.create_task(harness.gateway.drain("iarnet-shop-api-r1-0", 2 * WITHIN_S))
+        draining = asyncio.create_task(harness.gateway.drain_endpoint("iarnet-shop-api-r1-0", 2 * WITHIN_S))
 
         async def is_rerouted() -> bool:
             other.send(b"now")

@@ -58,7 +58,7 @@ async def test_a_swap_under_load_loses_nothing(harness: GatewayHarness) -> None:
         await load.wait_for_more()
         second = await harness.replica(1)
         await load.wait_for_more()
-        await harness.gateway.drain(first.name, WITHIN_S)
+        await harness.gateway.drain_endpoint(first.name, WITHIN_S)
         await first.stop()
         await load.wait_for_more()
     assert load.failed == []
@@ -72,11 +72,11 @@ async def test_suspended_instance_gets_no_requests_until_readmitted(harness: Gat
     first, second = await harness.replica(), await harness.replica(1)
     async with ContinuousLoad(harness.url) as load:
         await load.wait_for_more()
-        await harness.gateway.suspend(first.name)
+        await harness.gateway.suspend_endpoint(first.name)
         before = first.request_count
         await load.wait_for_more()
         assert first.request_count <= before + 8  # requests that were already in flight
-        await harness.gateway.admit(instance(first))
+        await harness.gateway.admit_endpoint(instance(first))
         await eventually(lambda: first.request_count > before + 20)
     assert load.failed == []
     assert load.responses[second.name] > 0
@@ -88,7 +88,7 @@ async def test_weight_survives_address_change(harness: GatewayHarness) -> None:
     [endpoint] = await harness.store.traffic.list_endpoints("shop")
     await harness.store.traffic.put_endpoint(endpoint.model_copy(update={"weight": 7}))
     await harness.gateway.refresh("shop")
-    await harness.gateway.admit(instance(first, address=second.address))
+    await harness.gateway.admit_endpoint(instance(first, address=second.address))
     [endpoint] = await harness.store.traffic.list_endpoints("shop")
     assert (endpoint.weight, endpoint.address) == (7, second.address)
     assert await http_get(harness.url) == second.name
@@ -112,7 +112,7 @@ async def test_draining_waits_for_a_slow_request(harness: GatewayHarness) -> Non
     slow = asyncio.create_task(http_get(f"{harness.url}/slow"))
     await first.busy.wait()
     second = await harness.replica(1)
-    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    draining = asyncio.create_task(harness.gateway.drain_endpoint(first.name, WITHIN_S))
     await eventually_draining(harness, first.name)
     assert {await http_get(harness.url) for _ in range(10)} == {second.name}
     assert not draining.done()
@@ -128,10 +128,10 @@ async def test_draining_waits_for_upgraded_connection_until_timeout(harness: Gat
     writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n")
     assert b" 101 " in await reader.readuntil(b"\r\n\r\n")
     with pytest.raises(TimeoutError):
-        await asyncio.wait_for(harness.gateway.drain(first.name, WITHIN_S), 0.5)
+        await asyncio.wait_for(harness.gateway.drain_endpoint(first.name, WITHIN_S), 0.5)
     writer.write(b"still here")
     assert await reader.readexactly(10) == b"still here"
-    await harness.gateway.drain(first.name, 0.2)
+    await harness.gateway.drain_endpoint(first.name, 0.2)
     assert await harness.store.traffic.list_endpoints("shop") == []
     writer.close()
 
@@ -141,7 +141,7 @@ async def test_draining_ends_with_the_last_tcp_connection(harness: GatewayHarnes
     first = await harness.replica()
     _, writer = await asyncio.open_connection("127.0.0.1", harness.port)
     await eventually_busy(harness, first.name)
-    draining = asyncio.create_task(harness.gateway.drain(first.name, WITHIN_S))
+    draining = asyncio.create_task(harness.gateway.drain_endpoint(first.name, WITHIN_S))
     await eventually_draining(harness, first.name)
     assert not draining.done()
     writer.close()
@@ -153,7 +153,7 @@ async def test_requests_wait_for_replacement_of_held_instance(harness: GatewayHa
     first = await harness.replica()
     async with ContinuousLoad(harness.url) as load:
         await load.wait_for_more()
-        await harness.gateway.drain(first.name, WITHIN_S, hold=True)
+        await harness.gateway.drain_endpoint(first.name, WITHIN_S, hold=True)
         await first.stop()
         await eventually_retried(harness, 40)
         second = await harness.replica(1)
@@ -170,7 +170,7 @@ async def test_route_overrides_retry_count(harness: GatewayHarness) -> None:
         route = Route(id=path, app="shop", component="api", path=f"/{path}", to=to, retries=retries)
         await harness.store.traffic.put_route(route)
     await harness.gateway.refresh("shop")
-    await harness.gateway.drain(first.name, WITHIN_S, hold=True)
+    await harness.gateway.drain_endpoint(first.name, WITHIN_S, hold=True)
     await first.stop()
     for path, times in (("none", 1), ("few", 4)):
         before = await harness.retry_count()
@@ -185,11 +185,11 @@ async def test_route_overrides_retry_count(harness: GatewayHarness) -> None:
 async def test_ignores_unserved_unaddressed_and_unknown_instances(harness: GatewayHarness) -> None:
     await harness.serve()
     first = await harness.replica(admitted=False)
-    await harness.gateway.admit(instance(first, component="web"))
-    await harness.gateway.admit(instance(first, address=None))
-    await harness.gateway.admit(instance(first, provider_id="elsewhere"))
-    await harness.gateway.suspend("iarnet-shop-nothing-r1-0")
-    await harness.gateway.drain("iarnet-shop-nothing-r1-0", WITHIN_S)
+    await harness.gateway.admit_endpoint(instance(first, component="web"))
+    await harness.gateway.admit_endpoint(instance(first, address=None))
+    await harness.gateway.admit_endpoint(instance(first, provider_id="elsewhere"))
+    await harness.gateway.suspend_endpoint("iarnet-shop-nothing-r1-0")
+    await harness.gateway.drain_endpoint("iarnet-shop-nothing-r1-0", WITHIN_S)
     assert await harness.store.traffic.list_endpoints() == []
     assert await http_get(harness.url) == "503"
 
@@ -227,14 +227,14 @@ async def test_omits_route_to_removed_component(harness: GatewayHarness) -> None
     await harness.serve(harness.service(), web)
     first, other = await harness.replica(), Replica("iarnet-shop-web-r1-0", "127.0.0.9", web.port)
     await other.start()
-    await harness.gateway.admit(instance(other, component="web"))
+    await harness.gateway.admit_endpoint(instance(other, component="web"))
     route = Route(id="web", app="shop", component="api", path="/web", to=(RouteBackend(component="web"),))
     await harness.store.traffic.put_route(route)
     await harness.gateway.refresh("shop")
     assert await http_get(f"{harness.url}/web") == other.name
     async with ContinuousLoad(f"{harness.url}/web") as load:
         await load.wait_for_more()
-        await harness.gateway.drain(other.name, WITHIN_S)
+        await harness.gateway.drain_endpoint(other.name, WITHIN_S)
         await other.stop()
         await load.wait_for_more()
         await harness.serve(harness.service())
@@ -259,7 +259,7 @@ async def test_draining_weighted_revision_loses_no_requests(harness: GatewayHarn
         await asyncio.wait(slow, timeout=0.02)
     async with ContinuousLoad(harness.url) as load:
         await load.wait_for_more()
-        draining = asyncio.create_task(harness.gateway.drain(second.name, WITHIN_S, hold=hold))
+        draining = asyncio.create_task(harness.gateway.drain_endpoint(second.name, WITHIN_S, hold=hold))
         await eventually_draining(harness, second.name)
         await load.wait_for_more()
         assert not draining.done(), "a request is still in flight"

@@ -64,7 +64,7 @@ async def stats_of(harness: GatewayHarness, component: str = "api", route: str =
 async def admit_instance(harness: GatewayHarness, service: Service) -> None:
     """Admit an instance of the service at 127.0.0.9; the test must run its server."""
     replica = Replica(f"iarnet-shop-{service.component}-r1-0", "127.0.0.9", service.port)
-    await harness.gateway.admit(instance(replica, component=service.component))
+    await harness.gateway.admit_endpoint(instance(replica, component=service.component))
 
 
 async def test_counts_requests_by_status_and_route(harness: GatewayHarness) -> None:
@@ -78,7 +78,7 @@ async def test_counts_requests_by_status_and_route(harness: GatewayHarness) -> N
     for path in ("", "/new", "/new", "/fail"):
         await http_get(f"{harness.url}{path}")
     await http_get(f"http://127.0.0.1:{published}/new")
-    await harness.gateway.drain(first.name, WITHIN_S)
+    await harness.gateway.drain_endpoint(first.name, WITHIN_S)
     assert await http_get(harness.url) == "503"
     result = await stats_of(harness)
     assert (result.requests, result.requests_total, result.errors_total) == ({"2xx": 4, "5xx": 2}, 6, 2)
@@ -214,7 +214,7 @@ async def test_failed_grpc_call_counts_as_error(harness: GatewayHarness) -> None
             with pytest.raises(grpc.aio.AioRpcError, match=code):
                 await call(code.encode())
         await server.stop(None)
-        await harness.gateway.drain("iarnet-shop-rpc-r1-0", WITHIN_S)
+        await harness.gateway.drain_endpoint("iarnet-shop-rpc-r1-0", WITHIN_S)
         with pytest.raises(grpc.aio.AioRpcError, match="UNAVAILABLE"):
             await call(b"ok")
     result = await stats_of(harness, "rpc")
@@ -250,12 +250,12 @@ async def test_logs_all_failures_and_samples_the_rest(harness: GatewayHarness, a
         "instance": first.name,
         "upstream": f"{first.address}:{harness.port}",
     }
-    await access_log.set_sample_rate(admin, 1.0)
+    await access_log.set_access_log_sample_rate(admin, 1.0)
     assert await http_get(f"{harness.url}/fine?token=secret") == first.name
     lines = await wait_for_access_log(harness, lambda result: len(result) > 1)
     assert [result["path"] for result in lines] == ["/fail", "/fine"]
     assert "secret" not in harness.paths.access_log.read_text()
-    await access_log.set_sample_rate(admin, 0.0)
+    await access_log.set_access_log_sample_rate(admin, 0.0)
     assert await http_get(f"{harness.url}/fine") == first.name
     assert await http_get(f"{harness.url}/fail") == "500"
     lines = await wait_for_access_log(harness, lambda result: len(result) > 2)
@@ -263,14 +263,14 @@ async def test_logs_all_failures_and_samples_the_rest(harness: GatewayHarness, a
 
 
 async def test_sampling_is_consistent_per_request_id(harness: GatewayHarness, admin: EnvoyAdminClient) -> None:
-    await access_log.set_sample_rate(admin, 0.5)
+    await access_log.set_access_log_sample_rate(admin, 0.5)
     await harness.serve()
     await harness.replica()
     ids = [str(UUID(int=number * 0x9E3779B97F4A7C15F39CC0605CEDC835 % 2**128, version=4)) for number in range(1, 31)]
     async with httpx.AsyncClient() as http:
         for id in ids * 2:
             await http.get(harness.url, headers={"x-request-id": id})
-    await access_log.set_sample_rate(admin, 1.0)
+    await access_log.set_access_log_sample_rate(admin, 1.0)
     await http_get(f"{harness.url}/last")
     lines = await wait_for_access_log(harness, lambda result: bool(result) and result[-1]["path"] == "/last")
     counts = Counter(line["request_id"] for line in lines[:-1])
@@ -279,7 +279,7 @@ async def test_sampling_is_consistent_per_request_id(harness: GatewayHarness, ad
 
 
 async def test_logs_component_name_on_shared_port(harness: GatewayHarness, admin: EnvoyAdminClient) -> None:
-    await access_log.set_sample_rate(admin, 1.0)
+    await access_log.set_access_log_sample_rate(admin, 1.0)
     await harness.serve(harness.service(), harness.service("web"))
     reader, writer = await asyncio.open_connection("127.0.0.1", harness.port)
     for name in ("api", "web"):
@@ -297,7 +297,7 @@ async def test_rotation_loses_no_lines(
     monkeypatch.setattr(access_log, "_BACKUP_COUNT", 1000)
     monkeypatch.setattr(access_log, "_POLL_INTERVAL_S", 0.1)
     path = harness.paths.access_log
-    await access_log.set_sample_rate(admin, 1.0)
+    await access_log.set_access_log_sample_rate(admin, 1.0)
     await harness.serve()
     await harness.replica()
     rotation = asyncio.create_task(access_log.run_log_rotation(path, admin))

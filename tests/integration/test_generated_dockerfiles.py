@@ -17,9 +17,9 @@ import docker.errors
 import pytest
 
 from iarnet.analysis.base import ProjectProfile
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.builds.build_log import BuildLog
 from iarnet.builds.buildkit import run_build
 from tests.conftest import skip_missing
@@ -319,7 +319,7 @@ def test_the_second_build_takes_dependencies_from_the_cache(engine: docker.Docke
 
 
 def detect_profile(files: Mapping[str, str], root: str = ".", start: str | None = None) -> ProjectProfile:
-    view = TreeFiles(MemoryTree(files))
+    view = CachedRepoFiles(InMemorySourceTree(files))
     found = (ecosystem.detect(view, root, start) for ecosystem in ECOSYSTEMS)
     return next(profile for profile in found if profile and profile.runnable)
 

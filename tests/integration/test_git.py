@@ -37,7 +37,7 @@ from iarnet.errors import (
 )
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from iarnet.sources.git import GitSourceStore, SourceLimits
+from iarnet.sources.git import GitFetchLimits, GitSourceStore
 
 TOKEN = "ghp_verysecret1234567890"
 
@@ -377,8 +377,8 @@ async def test_abandoned_archive_leaves_no_process(sources: GitSourceStore, repo
 
 async def test_delete_removes_repository(sources: GitSourceStore, repo: Repo, tmp_path: Path) -> None:
     _, hash = await import_commit(sources, repo.url)
-    await sources.delete("shop")
-    await sources.delete("shop")
+    await sources.delete_app_sources("shop")
+    await sources.delete_app_sources("shop")
     assert not (tmp_path / "sources/shop.git").exists()
     with pytest.raises(NotFound):
         await sources.tree("shop", hash)
@@ -388,7 +388,7 @@ async def test_delete_removes_repository(sources: GitSourceStore, repo: Repo, tm
 
 
 async def test_too_many_bytes(tmp_path: Path, repo: Repo) -> None:
-    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=SourceLimits(bytes=500_000))
+    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=GitFetchLimits(bytes=500_000))
     await import_commit(sources, repo.url)
     before = snapshot(tmp_path / "small")
     repo.put("noise", os.urandom(2_000_000))
@@ -402,7 +402,7 @@ async def test_too_many_bytes(tmp_path: Path, repo: Repo) -> None:
 
 
 async def test_size_limit_applies_to_uncompressed_files(tmp_path: Path, repo: Repo) -> None:
-    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=SourceLimits(bytes=500_000))
+    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=GitFetchLimits(bytes=500_000))
     repo.put("zeros", b"\0" * 5_000_000)
     repo.commit()
     with pytest.raises(SourceTooLarge):
@@ -410,7 +410,7 @@ async def test_size_limit_applies_to_uncompressed_files(tmp_path: Path, repo: Re
 
 
 async def test_too_many_files(tmp_path: Path, repo: Repo) -> None:
-    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=SourceLimits(files=10))
+    sources = GitSourceStore(tmp_path / "small", allow_file=True, limits=GitFetchLimits(files=10))
     for n in range(10):
         repo.put(f"f{n}", "")
     repo.commit()
@@ -659,7 +659,7 @@ async def test_redirect_loop_fails(tmp_path: Path, git_server: GitHttpServer) ->
 
 async def test_unresponsive_server_times_out(tmp_path: Path, git_server: GitHttpServer) -> None:
     git_server.stall = threading.Event()
-    sources = permissive_store(tmp_path, limits=SourceLimits(time_s=1.0))
+    sources = permissive_store(tmp_path, limits=GitFetchLimits(time_s=1.0))
     with pytest.raises(SourceError, match="timed out after 1 s"):
         await sources.resolve(GitSource(url=f"{git_server.url}/repo/.git"))
     assert not _git_processes()
@@ -748,7 +748,7 @@ async def test_rejects_git_bomb(tmp_path: Path, repo: Repo) -> None:
         inner, kind, mode = repo.git("mktree", stdin=lines.encode()), "tree", "040000"
     commit = repo.git("commit-tree", "-m", "bomb", inner)
     repo.git("update-ref", "refs/heads/bomb", commit)
-    sources = GitSourceStore(tmp_path / "sources", allow_file=True, limits=SourceLimits(files=1000))
+    sources = GitSourceStore(tmp_path / "sources", allow_file=True, limits=GitFetchLimits(files=1000))
     with pytest.raises(SourceTooLarge):
         await import_commit(sources, repo.url, "bomb")
     assert not _git_processes()

@@ -57,7 +57,7 @@ async def test_caches_commit_metadata_until_repository_is_deleted(
     commit = await sources.resolve(git)
     first = await sources.fetch(APP, git, commit)
     assert await sources.fetch(APP, git, commit) is first
-    await sources.delete(APP)
+    await sources.delete_app_sources(APP)
     refetched = await sources.fetch(APP, git, commit)
     assert (refetched.tree, refetched.fetched_at > first.fetched_at) == (first.tree, True)
     shutil.rmtree(tmp_path / "sources" / f"{APP}.git")

@@ -5,7 +5,7 @@ from temporalio import workflow
 from iarnet.models.deployment import Deployment, DeploymentProgress
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult
 from workflows.change.saga import ChangeSaga
-from workflows.runtime.interceptor import single_input_init
+from workflows.runtime.interceptor import single_input_workflow_init
 
 
 class PlansFirst(ChangeSaga):
@@ -16,7 +16,7 @@ class PlansFirst(ChangeSaga):
 
 @workflow.defn
 class DeployApp:
-    @single_input_init
+    @single_input_workflow_init
     def __init__(self, request: ChangeRequest) -> None:
         self._change = PlansFirst("deploy", request)
 

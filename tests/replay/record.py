@@ -16,12 +16,12 @@ import docker
 from temporalio.client import Client, WorkflowFailureError
 
 from activities.options import SHARED_TASK_QUEUE
-from iarnet.planning.batches import MIN_BATCH_SIZE
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import engine_url
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
 from tests.replay.histories import save_history
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"

@@ -6,7 +6,7 @@ from temporalio.client import Client
 from temporalio.common import SearchAttributeKey
 from temporalio.testing import WorkflowEnvironment
 
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.embedded_server import DYNAMIC_CONFIG, find_temporal_binary
 from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 

@@ -21,7 +21,7 @@ from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
 from activities.watches import WatchActivities
 from iarnet.analysis.overrides import apply_overrides
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import ProviderRefused, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.app import Revision
@@ -190,7 +190,9 @@ class ReleaseHarness:
         records = DeploymentRecordActivities(
             store, single_node_selector(NODE), "localhost", clock, _unexpected_domain_removal
         )
-        instances = InstanceActivities(store, providers, UnavailableBuilder(), NoopGateways(), monitors.expect_events)
+        instances = InstanceActivities(
+            store, providers, UnavailableImageBuilder(), NoopGateways(), monitors.expect_events
+        )
         return ActivityGroups(
             shared=[
                 records.begin_change,
@@ -210,7 +212,7 @@ class ReleaseHarness:
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],
-            builds=[BuildActivities(store, UnavailableBuilder()).build_image],
+            builds=[BuildActivities(store, UnavailableImageBuilder()).build_image],
         )
 
 

@@ -15,7 +15,7 @@ from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import ProviderRefused, ProviderUnavailable
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.batches import MIN_BATCH_SIZE
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.replay.histories import history_text
 from tests.stores import new_store
 from tests.workflows.release_harness import (

@@ -16,7 +16,7 @@ from activities.options import SHARED_TASK_QUEUE, node_task_queue
 from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
-from iarnet.models.watch_state import HealthWatchState, RestartHistory, WatchHold
+from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
 from tests.e2e import harness
 from workers.sandbox import create_workflow_runner
@@ -176,12 +176,12 @@ async def test_exit_during_restart_is_handled_afterwards(client: Client) -> None
 async def test_hold_defers_restarts_of_held_components_only(client: Client) -> None:
     fakes = FakeWatchActivities(restart_succeeds)
     async with run_watch(client, fakes) as handle:
-        await handle.signal("hold", WatchHold(run_id="r", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="r", components=("web",)))
         await handle.signal("provider_events", died("web", "api"))
         await until(lambda: fakes.restarted == ["shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [e.instance.component for e in state.pending] == ["web"]
-        await handle.signal("hold", WatchHold(run_id="r", release=True))
+        await handle.signal("hold", AutoRestartHold(run_id="r", release=True))
         await until(lambda: fakes.restarted == ["shop-api", "shop-web"])
 
 
@@ -192,8 +192,8 @@ async def test_releasing_hold_cancels_its_timer(client: Client) -> None:
 
     async with run_watch(client, FakeWatchActivities(restart_succeeds)) as handle:
         for hold, expected in (
-            (WatchHold(run_id="r", components=("web",)), (1, 0)),
-            (WatchHold(run_id="r", release=True), (1, 1)),
+            (AutoRestartHold(run_id="r", components=("web",)), (1, 0)),
+            (AutoRestartHold(run_id="r", release=True), (1, 1)),
         ):
             await handle.signal("hold", hold)
             await handle.query("state")  # returns after the signal has been processed
@@ -277,8 +277,8 @@ async def test_change_resets_crash_loop_backoff(client: Client) -> None:
     async with run_watch(client, fakes, exhausted_budgets("web", ago_s=500)) as handle:
         await handle.signal("provider_events", died("web"))
         await until(lambda: fakes.degraded == ["shop-web"])
-        await handle.signal("hold", WatchHold(run_id="r", components=("web",)))
-        await handle.signal("hold", WatchHold(run_id="r", release=True))
+        await handle.signal("hold", AutoRestartHold(run_id="r", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="r", release=True))
         await until(lambda: fakes.restarted == ["shop-web"])
 
 
@@ -316,12 +316,12 @@ async def test_hold_during_shutdown_resumes_watch(client: Client, outcome: Any) 
     restart = IgnoresCancellation(outcome)
     fakes = FakeWatchActivities(restart)
     async with run_watch(client, fakes) as handle:
-        await handle.signal("hold", WatchHold(run_id="stop", components=("db",)))
+        await handle.signal("hold", AutoRestartHold(run_id="stop", components=("db",)))
         await handle.signal("provider_events", died("old", "db"))
         await until(lambda: fakes.restarted == ["shop-old"])
         await handle.signal("end")
         await asyncio.wait_for(restart.cancel_received.wait(), 30)
-        await handle.signal("hold", WatchHold(run_id="deploy", components=("old", "web")))
+        await handle.signal("hold", AutoRestartHold(run_id="deploy", components=("old", "web")))
         await handle.signal("provider_events", died("web", "api"))
         restart.go.set()
         await until(lambda: fakes.restarted == ["shop-old", "shop-api"])
@@ -329,7 +329,7 @@ async def test_hold_during_shutdown_resumes_watch(client: Client, outcome: Any) 
         assert [hold.run_id for hold in state.holds] == ["deploy"]
         assert [e.instance.name for e in state.pending] == ["shop-web"]
         assert [r.instance for r in state.restarts] == ["shop-api"]
-        await handle.signal("hold", WatchHold(run_id="deploy", release=True))
+        await handle.signal("hold", AutoRestartHold(run_id="deploy", release=True))
         await until(lambda: fakes.restarted == ["shop-old", "shop-api", "shop-web"])
     assert fakes.changes == []
 
@@ -342,7 +342,7 @@ async def test_second_end_signal_stops_resumed_watch(client: Client) -> None:
         await until(lambda: fakes.restarted == ["shop-old"])
         await handle.signal("end")
         await asyncio.wait_for(restart.cancel_received.wait(), 30)
-        await handle.signal("hold", WatchHold(run_id="deploy", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="deploy", components=("web",)))
         await handle.signal("end")
         restart.go.set()
         await asyncio.wait_for(handle.result(), 30)

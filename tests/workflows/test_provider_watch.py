@@ -11,13 +11,13 @@ from temporalio.worker import Worker
 
 from activities.errors import ActivityFailureInterceptor
 from activities.heartbeat import auto_heartbeat
-from activities.options import SHARED_TASK_QUEUE, watch_task_queue
+from activities.options import SHARED_TASK_QUEUE, provider_watch_task_queue
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.e2e import harness
-from workers.recovery.startup_sweep import ensure_provider_watch
+from workers.recovery.missing_workflows import ensure_provider_watch
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 
@@ -65,7 +65,7 @@ async def run_workers(client: Client, *nodes: FakeNode) -> AsyncIterator[None]:
         *(
             Worker(
                 client,
-                task_queue=watch_task_queue(node.name),
+                task_queue=provider_watch_task_queue(node.name),
                 activities=[node.follow_provider],
                 interceptors=[failures],
             )

@@ -12,7 +12,7 @@ from temporalio.client import Client, WorkflowHandle
 from temporalio.exceptions import ApplicationError, CancelledError
 
 from activities import errors as failures
-from activities.prepare.snapshot import load_snapshot
+from activities.prepare.snapshot import load_app_snapshot
 from iarnet.errors import StoreUnavailable
 from iarnet.models.lease import Lease
 from iarnet.models.provider import ProviderState
@@ -132,7 +132,7 @@ async def test_draining_instances_do_not_count_as_admitted(harness: ReleaseHarne
             app="drained", component=name, instance=name, provider_id="memory", address="10.0.0.1", state=state
         )
         await harness.store.traffic.put_endpoint(at)
-    snapshot = await load_snapshot(harness.store, harness.providers, NODE, "drained")
+    snapshot = await load_app_snapshot(harness.store, harness.providers, NODE, "drained")
     assert snapshot.admitted == {"web", "ill"}
 
 

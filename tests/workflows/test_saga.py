@@ -13,13 +13,13 @@ from temporalio.exceptions import ApplicationError, CancelledError
 from temporalio.worker import Worker
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT, node_task_queue
-from iarnet.models.activity_io import BeginInput, FinishInput, OperationInput, PrepareInput
+from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, OperationInput, PrepareChangeInput
 from iarnet.models.deployment import Deployment
 from iarnet.models.image import BuildResult
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.source import GitSource
-from iarnet.models.watch_state import WatchHold
+from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
     AnalyzeResult,
@@ -49,7 +49,7 @@ class FakeChangeActivities:
         self.reached = asyncio.Event()
         self.go = asyncio.Event()
         self.done: list[str] = []
-        self.outcome: FinishInput | None = None
+        self.outcome: FinishChangeInput | None = None
 
     async def _do(self, name: str) -> None:
         if name == self._held:
@@ -60,7 +60,7 @@ class FakeChangeActivities:
             raise ApplicationError("it broke", type="InstanceExited", non_retryable=True)
 
     @activity.defn
-    async def begin_change(self, begin: BeginInput) -> Deployment:
+    async def begin_change(self, begin: BeginChangeInput) -> Deployment:
         await self._do("begin")
         fields = begin.model_dump(exclude={"git", "node", "request"})
         return Deployment(id=f"{begin.app}.1", number=1, epoch=1, node=NODE, started_at=datetime.now(UTC), **fields)
@@ -76,7 +76,7 @@ class FakeChangeActivities:
         return AnalyzeResult(app=request.app, tree="t", components=("web",), edges=0, cached=True)
 
     @activity.defn
-    async def prepare_change(self, prepare: PrepareInput) -> Plan | None:
+    async def prepare_change(self, prepare: PrepareChangeInput) -> Plan | None:
         if activity.info().is_local:
             if self._local_plan_error:
                 raise self._local_plan_error
@@ -92,11 +92,11 @@ class FakeChangeActivities:
         return ""
 
     @activity.defn
-    async def ensure_watch(self, app: str, hold: WatchHold) -> None:
+    async def ensure_watch(self, app: str, hold: AutoRestartHold) -> None:
         await self._do("watch")
 
     @activity.defn
-    async def signal_health_watch(self, app: str, hold: WatchHold | None) -> None:
+    async def signal_health_watch(self, app: str, hold: AutoRestartHold | None) -> None:
         pass
 
     @activity.defn
@@ -114,7 +114,7 @@ class FakeChangeActivities:
         await self._do("remove")
 
     @activity.defn
-    async def finish_change(self, outcome: FinishInput) -> ChangeResult:
+    async def finish_change(self, outcome: FinishChangeInput) -> ChangeResult:
         await self._do("finish")
         self.outcome = outcome
         return ChangeResult(app="shop", deployment_id=outcome.deployment.id, revision=1, status=outcome.status)

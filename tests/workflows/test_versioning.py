@@ -16,10 +16,10 @@ from iarnet.models.watch_state import HealthWatchState
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.workflows.test_saga import NODE, FakeChangeActivities
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.pools import ActivityGroups, create_workers, run_workers
 from workers.temporal import versioning
-from workers.temporal.unpin import unpin_orphaned_runs
+from workers.temporal.version_unpinning import unpin_orphaned_runs
 
 
 async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_client: Client, tmp_path: Path) -> None:
@@ -27,7 +27,7 @@ async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_clie
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(run_build(isolated_client, old, "1.9", secrets))
-        assert await versioning.set_current_version(isolated_client, "1.9")
+        assert await versioning.set_current_worker_version(isolated_client, "1.9")
         old_run = await start_deployment(isolated_client, "began")
         watch = await isolated_client.start_workflow(
             "HealthWatch", HealthWatchState(app="w"), id="watch.w", task_queue=SHARED_TASK_QUEUE
@@ -36,8 +36,8 @@ async def test_new_runs_use_new_version_while_old_runs_stay_pinned(isolated_clie
         await watch.query("state")
 
         await stack.enter_async_context(run_build(isolated_client, new, "1.10", secrets))
-        assert await versioning.set_current_version(isolated_client, "1.10")
-        assert not await versioning.set_current_version(isolated_client, "1.9"), (
+        assert await versioning.set_current_worker_version(isolated_client, "1.10")
+        assert not await versioning.set_current_worker_version(isolated_client, "1.9"), (
             "a restarted old build does not become current"
         )
         new_run = await start_deployment(isolated_client, "fresh")
@@ -57,14 +57,14 @@ async def test_run_without_workers_continues_on_current_build(
     """Otherwise it would wait forever, even after a cancellation."""
     secrets = EncryptedSecretStore.open(MemoryCiphertextStore(), tmp_path / "key")
     async with run_build(short_poller_ttl_client, FakeChangeActivities(), "1", secrets):
-        assert await versioning.set_current_version(short_poller_ttl_client, "1")
+        assert await versioning.set_current_worker_version(short_poller_ttl_client, "1")
     orphaned = await start_deployment(
         short_poller_ttl_client,
         "left",
         PinnedVersioningOverride(WorkerDeploymentVersion(versioning.WORKER_DEPLOYMENT_NAME, "1")),
     )
     async with run_build(short_poller_ttl_client, FakeChangeActivities(), "2", secrets), asyncio.timeout(40):
-        assert await versioning.set_current_version(short_poller_ttl_client, "2")
+        assert await versioning.set_current_worker_version(short_poller_ttl_client, "2")
         while not await unpin_orphaned_runs(short_poller_ttl_client):  # noqa: ASYNC110 - polls the server
             await asyncio.sleep(0.1)
         await orphaned.result()

@@ -67,9 +67,9 @@ async def _serve(
 
 def _import_server_factory(projects: ProjectPathResolver, token: str) -> Callable[[], Awaitable["grpc.aio.Server"]]:
     from api.rpc.analysis import AnalysisServicer
-    from api.rpc.server import create_server
+    from api.rpc.server import create_grpc_server
 
-    return lambda: create_server(token, AnalysisServicer(projects, run_builtin_analysis))
+    return lambda: create_grpc_server(token, AnalysisServicer(projects, run_builtin_analysis))
 
 
 async def _bind(server: "grpc.aio.Server", address: SocketAddress, key_pair: tuple[bytes, bytes] | None) -> int:

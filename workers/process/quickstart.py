@@ -15,7 +15,7 @@ from typing import Any
 import httpx
 import psutil
 
-from workers.process.http_server import format_docs_url
+from workers.process.api_server import format_docs_url
 
 CHECKOUT_DIR = Path(__file__).resolve().parents[2]
 STATE_DIR = CHECKOUT_DIR / ".iarnet"

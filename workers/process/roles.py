@@ -8,7 +8,7 @@ from iarnet.errors import InvalidConfig
 ProcessRole = Literal["node", "api", "worker"]
 
 
-def apply_role(settings: Settings, role: ProcessRole) -> Settings:
+def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
     """Return the settings adjusted for a role.
 
     An API process runs no gateway, and uses no Docker engine unless `docker.host` is set.

@@ -22,7 +22,7 @@ from temporalio.service import GrpcCompression, RPCError, RPCStatusCode
 from iarnet.config.sections import TemporalSettings, TemporalTlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal import embedded_server, search_attributes
 from workers.temporal.connection_errors import to_connection_error
 from workers.temporal.embedded_server import EmbeddedTemporalServer
@@ -63,7 +63,7 @@ async def connect_temporal(
         return
     directory = settings.data_dir / "temporal"
     launch = partial(
-        embedded_server.start_server,
+        embedded_server.start_temporal_server,
         directory,
         binary=settings.temporal.binary,
         namespace=settings.temporal.namespace,
@@ -71,13 +71,13 @@ async def connect_temporal(
         attributes=search_attributes.SEARCH_ATTRIBUTE_TYPES,
     )
     server = await launch(port=settings.temporal.port, ui_port=settings.temporal.ui_port)
-    supervisor = asyncio.create_task(embedded_server.supervise_server(server, launch))
+    supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(server, launch))
     try:
         yield await _connect_embedded(settings.temporal, server, identity, interceptors)
     finally:
         supervisor.cancel()
         await asyncio.wait([supervisor])
-        await embedded_server.stop_server(directory)
+        await embedded_server.stop_temporal_server(directory)
 
 
 async def _connect_embedded(

@@ -64,14 +64,14 @@ class EmbeddedTemporalServer:
         return f"http://127.0.0.1:{self.ui_port}"
 
 
-class LaunchServer(Protocol):
-    """`start_server` with all arguments bound except the ports."""
+class TemporalServerLauncher(Protocol):
+    """`start_temporal_server` with all arguments bound except the ports."""
 
     async def __call__(self, *, port: int, ui_port: int, exact_ports: bool = False) -> EmbeddedTemporalServer:
         """Start or adopt the server."""
 
 
-async def start_server(
+async def start_temporal_server(
     directory: Path,
     *,
     binary: str,
@@ -144,7 +144,7 @@ async def _launch(
             *argv, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
         )
     server = EmbeddedTemporalServer(process.pid, psutil.Process(process.pid).create_time(), port, ui_port)
-    fault_injection.crash_if_armed("temporal.started")
+    fault_injection.crash_if_fault_armed("temporal.started")
     try:
         return await _record_when_ready(directory, server, namespace)
     except BaseException:
@@ -164,7 +164,7 @@ async def _record_when_ready(
     return server
 
 
-async def supervise_server(server: EmbeddedTemporalServer, launch: LaunchServer) -> None:
+async def supervise_temporal_server(server: EmbeddedTemporalServer, launch: TemporalServerLauncher) -> None:
     """Restart the server on the same ports whenever it exits, until cancelled.
 
     Clients and workers reconnect on their own, and runs continue. Meanwhile, the API reports `PrerequisiteMissing`.
@@ -184,7 +184,7 @@ async def supervise_server(server: EmbeddedTemporalServer, launch: LaunchServer)
         await asyncio.sleep(_RESTART_DELAY_S)
 
 
-async def stop_server(directory: Path) -> None:
+async def stop_temporal_server(directory: Path) -> None:
     """Stop the server that runs on this directory, if any."""
     process = _find_process(server) if (server := _find_recorded(directory)) else None
     if process is not None:

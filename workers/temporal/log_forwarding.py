@@ -14,7 +14,7 @@ from temporalio.runtime import (
 _IGNORED_MESSAGE = "Query not found"
 
 
-def forward_core_logs() -> None:
+def forward_temporal_core_logs() -> None:
     """Enable log forwarding. Call it before connecting to Temporal, or the core logs directly to the terminal."""
     logger = logging.getLogger("temporalio.core")
     logger.addFilter(_is_relevant)

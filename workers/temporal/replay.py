@@ -8,7 +8,7 @@ from temporalio.worker import Replayer
 
 from iarnet.errors import NotFound
 from iarnet.models.workflow_io import ReplayReport
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
 from workflows.runtime.interceptor import WorkflowFailureInterceptor

@@ -51,7 +51,7 @@ def unversioned_worker_options() -> dict[str, Any]:
     return {"build_id": version("iarnet")}
 
 
-async def set_current_version(client: Client, build_id: str) -> bool:
+async def set_current_worker_version(client: Client, build_id: str) -> bool:
     """Make this build the current version for new runs, or return False if a newer one is current.
 
     The build's workers must already be polling.

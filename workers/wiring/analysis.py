@@ -5,13 +5,13 @@ from pathlib import Path
 
 from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.analysis_service.one_off import OneOffAnalyzer
+from iarnet.analysis_service.one_off_analyzer import OneOffAnalyzer
 from iarnet.analysis_service.temp_dirs import TempDirectories
 from iarnet.config.settings import Settings
 from iarnet.models.analysis import Analysis
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import SourceStore, SourceTree
-from iarnet.sources.git import GitSourceStore, SourceLimits, SourceLookup
+from iarnet.sources.git import GitFetchLimits, GitSourceStore, SourceLookup
 
 
 def create_source_store(
@@ -24,7 +24,7 @@ def create_source_store(
         allow_file=git.allow_file,
         allow_http=git.allow_http,
         allow_private_hosts=git.allow_private_hosts,
-        limits=SourceLimits(git.max_bytes, git.max_files, git.timeout_s),
+        limits=GitFetchLimits(git.max_bytes, git.max_files, git.timeout_s),
         secrets=secrets,
         recall=recall,
         ca_bundle=git.ca_bundle,
@@ -65,7 +65,7 @@ def create_one_off_analyzer(settings: Settings, secrets: SecretStore) -> OneOffA
 def run_builtin_analysis(tree: SourceTree) -> Analysis:
     """Run the built-in analysis on a source tree."""
     # Imported lazily: the language detectors are not needed to resume work after a restart.
-    from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+    from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze
 
     return analyze(tree, ecosystems=ECOSYSTEMS)

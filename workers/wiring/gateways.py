@@ -13,7 +13,7 @@ from iarnet.gateway.noop import NoopGateway
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
-from workers.process.mode import get_local_provider_id
+from workers.process.node_mode import get_local_provider_id
 
 ListRemoteGateways = Callable[[], Mapping[str, Gateway]]
 

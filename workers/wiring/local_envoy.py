@@ -7,7 +7,7 @@ from typing import Any
 from iarnet.config.settings import Settings
 from iarnet.gateway.envoy.config import access_log
 from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
@@ -15,7 +15,7 @@ from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
-from workers.process.mode import get_local_provider_id
+from workers.process.node_mode import get_local_provider_id
 
 
 async def start_local_gateway(
@@ -38,7 +38,7 @@ async def start_local_gateway(
         provider_id,
         ads,
         admin,
-        DomainSync(store.domains, secrets, ads, ports),
+        IngressDomainSync(store.domains, secrets, ads, ports),
         health_log=paths.health_log,
         access_log=paths.access_log,
         publish_address=address,
@@ -49,7 +49,7 @@ async def start_local_gateway(
         "access_log": settings.gateway.access_log,
     }
     envoy = await local.start_envoy(paths, **options)
-    await access_log.set_sample_rate(admin, settings.gateway.access_log)
+    await access_log.set_access_log_sample_rate(admin, settings.gateway.access_log)
     stack.push_async_callback(_stop_if_unused, paths, traffic, provider_id)
     await gateway.start(paths.ads)
     stack.push_async_callback(gateway.aclose)

@@ -12,7 +12,7 @@ import structlog
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.builds.lazy import LazyBuilder
+from iarnet.builds.lazy_builder import LazyImageBuilder
 from iarnet.errors import Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import Capacity, Resources
@@ -22,7 +22,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
-from workers.recovery.startup_sweep import ensure_provider_watch
+from workers.recovery.missing_workflows import ensure_provider_watch
 from workers.wiring.remote_gateways import RemoteGateways
 
 _SYNC_INTERVAL_S = 2.0
@@ -48,7 +48,7 @@ class ProviderSupervisor:
     providers: ProviderRegistry
     store: Store
     monitors: ProviderMonitorRegistry
-    builder: LazyBuilder
+    builder: LazyImageBuilder
     remote_gateways: RemoteGateways
     client: Client
     local_provider_id: str
@@ -93,7 +93,7 @@ class ProviderSupervisor:
             try:
                 health = await _require_reachable(provider)
                 await self.store.providers.register(registration)
-                fault_injection.crash_if_armed("provider.registered")
+                fault_injection.crash_if_fault_armed("provider.registered")
             except BaseException:
                 await self.providers.unregister(registration.id)
                 raise

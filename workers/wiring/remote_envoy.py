@@ -8,7 +8,7 @@ from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError
 from iarnet.gateway.envoy.config import access_log
 from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
@@ -47,14 +47,14 @@ async def start_remote_gateway(
     stack.push_async_callback(_remove_if_unused, container, store.traffic, provider_id)
     stack.push_async_callback(envoy.aclose)
     admin, ads, address = EnvoyAdminClient(paths.admin), AdsServer(), settings.docker.publish_address
-    await access_log.set_sample_rate(admin, sample_rate)
+    await access_log.set_access_log_sample_rate(admin, sample_rate)
     ports = IngressConfig(address, settings.gateway.http_port, settings.gateway.https_port, REMOTE_ACCESS_LOG)
     gateway = EnvoyGateway(
         store.traffic,
         provider_id,
         ads,
         admin,
-        DomainSync(store.domains, secrets, ads, ports, is_local=False),
+        IngressDomainSync(store.domains, secrets, ads, ports, is_local=False),
         health_log=None,
         access_log=REMOTE_ACCESS_LOG,
         publish_address=address,

@@ -11,7 +11,7 @@ from activities.options import BATCH_OPTIONS
 from iarnet.models.activity_io import BatchProgress, BatchStep, OperationBatch, OperationInput
 
 
-async def run_batch(
+async def run_operation_batch(
     inputs: Sequence[OperationInput], on_step: Callable[[BatchStep], None], *, rolling_back: bool
 ) -> None:
     """Run the operations as one batch activity and pass each progress step to `on_step`.

@@ -8,14 +8,14 @@ from temporalio import workflow
 from temporalio.exceptions import is_cancelled_exception
 
 from activities.builds import BuildActivities
-from activities.errors import to_failure
+from activities.errors import to_deployment_failure
 from activities.instances import InstanceActivities
 from activities.options import BUILD_OPTIONS, DEPLOY_OPTIONS, REMOVE_OPTIONS, ActivityOptions, with_rollback_deadline
 from iarnet.errors import error_from_details
 from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
 from iarnet.models.deployment import ComponentPhase
 from iarnet.models.plan import Operation, Plan
-from workflows.change.batch import run_batch
+from workflows.change.batch import run_operation_batch
 from workflows.runtime.activity_calls import execute_on_node
 
 PhaseCallback = Callable[[Operation, ComponentPhase], None]
@@ -85,7 +85,7 @@ class PlanExecutor:
         operations = [self._operations[id] for id in ids]
         if await self._await_dependencies([id for op in operations for id in op.after if id not in ids]):
             self.started.update(ids)  # if the batch is interrupted, any of them may have started
-            await run_batch(
+            await run_operation_batch(
                 [self._activity_input(op) for op in operations], self._on_batch_step, rolling_back=self._rolling_back
             )
 
@@ -138,7 +138,7 @@ class PlanExecutor:
             return
         self._failure = self._failure or error
         if not is_cancelled_exception(error):
-            if to_failure(error).code != "SpecMismatch":  # never remove an unmanaged container
+            if to_deployment_failure(error).code != "SpecMismatch":  # never remove an unmanaged container
                 self.failed.append(operation)
             self._on_phase(operation, "failed")
 

@@ -4,7 +4,7 @@ from iarnet.models.plan import Operation
 from workflows.change.executor import PlanExecutor
 
 
-def list_rollback_leftovers(forward: PlanExecutor | None, rollback: PlanExecutor | None) -> tuple[str, ...]:
+def list_unreverted_effects(forward: PlanExecutor | None, rollback: PlanExecutor | None) -> tuple[str, ...]:
     """List a change's irreversible effects and the rollback operations that did not complete.
 
     Args:

@@ -12,7 +12,7 @@ from temporalio.exceptions import ActivityError
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
-from activities.errors import failure_to_application_error, to_failure
+from activities.errors import failure_to_application_error, to_deployment_failure
 from activities.options import (
     ANALYZE_OPTIONS,
     FINISH_CHANGE_OPTIONS,
@@ -28,15 +28,15 @@ from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import BeginInput, ChangeKind, FinishInput, PrepareInput
+from iarnet.models.activity_io import BeginChangeInput, ChangeKind, FinishChangeInput, PrepareChangeInput
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
 from iarnet.models.plan import Operation, Plan
-from iarnet.models.watch_state import WatchHold
+from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult, ImportRequest
-from iarnet.planning.retry import trim_request_for_retry
+from iarnet.planning.retry_request import trim_request_for_retry
 from workflows.change.executor import PlanExecutor
 from workflows.change.progress import ProgressTracker
-from workflows.change.rollback_report import list_rollback_leftovers
+from workflows.change.rollback_report import list_unreverted_effects
 from workflows.runtime.activity_calls import execute_on_node, try_local_activity
 from workflows.runtime.cancellation import is_cancel_requested, raise_if_cancelled, shield_from_cancel
 from workflows.runtime.search_attributes import set_search_attributes
@@ -77,7 +77,7 @@ class ChangeSaga:
         info = workflow.info()
         deployment = await workflow.execute_local_activity_method(
             DeploymentRecordActivities.begin_change,
-            BeginInput(
+            BeginChangeInput(
                 app=self._request.app,
                 cause=self._request.cause,
                 workflow_id=info.workflow_id,
@@ -119,7 +119,7 @@ class ChangeSaga:
             await self._executor.run()
         except (ActivityError, IarnetError) as error:
             raise_if_cancelled()
-            failure = to_failure(error)
+            failure = to_deployment_failure(error)
             known = failure.observed.keys() <= self._request.observed.keys()
             if known or self._request.revision is not None:
                 raise
@@ -162,10 +162,10 @@ class ChangeSaga:
         return analyzed.commit
 
     async def _prepare(self, deployment: Deployment, request: ChangeRequest, kind: ChangeKind) -> Plan:
-        prepare = PrepareInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
+        prepare = PrepareChangeInput(deployment=deployment, request=request, kind=kind, commit=self._commit)
         return await self._request_plan(prepare, PREPARE_OPTIONS)
 
-    async def _request_plan(self, prepare: PrepareInput, options: ActivityOptions) -> Plan:
+    async def _request_plan(self, prepare: PrepareChangeInput, options: ActivityOptions) -> Plan:
         summary = "plan, place, reserve"
         plan = await try_local_activity(
             PlanningActivities.prepare_change, prepare, summary=summary
@@ -185,7 +185,7 @@ class ChangeSaga:
         if error is not None:
             # Cancellation wins over a concurrent failure, such as an activity whose worker crashed.
             status = "cancelled" if is_cancel_requested() else "failed"
-            failure = to_failure(error) if status == "failed" else None
+            failure = to_deployment_failure(error) if status == "failed" else None
             status, failure = await self._compensate(deployment, status, failure)
         return await self._finish(deployment, status, failure, (workflow.now() - started).total_seconds())
 
@@ -206,7 +206,7 @@ class ChangeSaga:
             self.tracker.set_step("rolling back")
             await self._roll_back(deployment, self._plan)
         except (Exception, asyncio.CancelledError) as error:
-            status, failure = "failed", _add_rollback_failure(failure, to_failure(error))
+            status, failure = "failed", _add_rollback_failure(failure, to_deployment_failure(error))
         else:
             status = "cancelled" if status == "cancelled" else "rolled-back"
         leftovers = self.tracker.progress.rollback_leftovers
@@ -231,7 +231,7 @@ class ChangeSaga:
             update={"revision": deployment.previous_revision or None, "components": (), "cause": "rollback"}
         )
         kind: ChangeKind = "deploy" if deployment.previous_revision else "stop"
-        prepare = PrepareInput(
+        prepare = PrepareChangeInput(
             deployment=deployment, request=request, kind=kind, compensation=True, reverted_revision=plan.revision
         )
         rollback: PlanExecutor | None = None
@@ -242,7 +242,7 @@ class ChangeSaga:
             )
             await rollback.run()
         finally:
-            self.tracker.set_rollback_leftovers(list_rollback_leftovers(self._executor, rollback))
+            self.tracker.set_rollback_leftovers(list_unreverted_effects(self._executor, rollback))
 
     async def _remove_failed(self, deployment: Deployment) -> None:
         """Remove the instances that failed to start. Their last log lines are kept with the failure."""
@@ -283,7 +283,7 @@ class ChangeSaga:
         # A local activity runs on any worker, so the result is recorded even if the controlling node is down.
         result = await workflow.execute_local_activity_method(
             DeploymentRecordActivities.finish_change,
-            FinishInput(
+            FinishChangeInput(
                 deployment=deployment,
                 kind=self._kind,
                 status=status,
@@ -310,7 +310,7 @@ class ChangeSaga:
         A deployment starts the watch before the first instance, so that one that dies meanwhile is restarted
         afterwards.
         """
-        hold = WatchHold(run_id=workflow.info().run_id, components=self._affected_components(plan))
+        hold = AutoRestartHold(run_id=workflow.info().run_id, components=self._affected_components(plan))
         if self._kind == "deploy":
             app = self._request.app
             await workflow.execute_local_activity_method(
@@ -329,9 +329,9 @@ class ChangeSaga:
         if nothing_runs:
             await self._signal_watch(None)
         else:
-            await self._signal_watch(WatchHold(run_id=workflow.info().run_id, release=True))
+            await self._signal_watch(AutoRestartHold(run_id=workflow.info().run_id, release=True))
 
-    async def _signal_watch(self, hold: WatchHold | None) -> None:
+    async def _signal_watch(self, hold: AutoRestartHold | None) -> None:
         app = self._request.app
         await workflow.execute_local_activity_method(
             WatchActivities.signal_health_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS

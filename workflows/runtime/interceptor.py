@@ -13,11 +13,11 @@ from temporalio.worker import (
     WorkflowInterceptorClassInput,
 )
 
-from activities.errors import failure_to_application_error, to_application_error, to_failure
+from activities.errors import failure_to_application_error, to_application_error, to_deployment_failure
 from iarnet.errors import InvalidInput
 
 
-def single_input_init(init: Callable[..., None]) -> Callable[..., None]:
+def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]:
     """Decorate `__init__` like `workflow.init`, and fail the run unless it has exactly one input.
 
     Without the check, a wrong number of inputs makes the workflow task retry forever.
@@ -47,7 +47,7 @@ class _WorkflowInbound(WorkflowInboundInterceptor):
         except ActivityError as error:
             if is_cancelled_exception(error):
                 raise
-            raise failure_to_application_error(to_failure(error)) from None
+            raise failure_to_application_error(to_deployment_failure(error)) from None
 
 
 def _require_single_input(inputs: Sequence[Any]) -> None:

@@ -6,7 +6,7 @@ from typing import Any, TypeVar, get_args
 
 from pydantic import ValidationError
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import did_you_mean, to_component_name
 from iarnet.analysis.declarations.compose import service_fields as compose
 from iarnet.analysis.declarations.quantities import (
@@ -41,7 +41,7 @@ class IarnetYamlReader:
     name = "iarnet.yaml"
     describes_whole_app = True
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Parse `iarnet.yaml`, or return None if there is none. Raises `InvalidComponent` with file and line."""
         path = next((name for name in _FILE_NAMES if files.exists(name)), None)
         if path is None:
@@ -51,7 +51,7 @@ class IarnetYamlReader:
         components = top["components"].mapping("components") if "components" in top else {}
         if not components:
             raise document.error("iarnet.yaml declares no components.", "Add at least one entry under `components:`.")
-        declaration = Declaration()
+        declaration = DeclarationResult()
         for name, node in components.items():
             if to_component_name(name) != name:
                 hint = f"Use lowercase letters, digits and dashes, for example {to_component_name(name)}."
@@ -71,7 +71,7 @@ def _component(name: str, node: YamlNode) -> DeclaredComponent:
         if key in spec:
             declared.facts[target] = read(spec[key])
             declared.evidence.append(
-                FieldEvidence(target, compose.summarize_value(spec[key]), node.path, spec[key].line)
+                FieldEvidence(target, compose.summarize_for_evidence(spec[key]), node.path, spec[key].line)
             )
     declared.root = declared.facts.pop("root", None)
     _add_build(declared, spec)
@@ -124,7 +124,7 @@ def _add_publish(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None
         declared.facts["publish"] = host
 
 
-def _add_edges(declaration: Declaration, name: str, node: YamlNode, components: dict[str, YamlNode]) -> None:
+def _add_edges(declaration: DeclarationResult, name: str, node: YamlNode, components: dict[str, YamlNode]) -> None:
     spec = node.mapping(name)
     needs = spec.get("needs")
     if needs is None:
@@ -354,7 +354,7 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "volumes": ("volumes", _volumes),
     "replicas": ("replicas", _replicas),
     "user": ("user", lambda node: node.text("user")),
-    "capabilities": ("capabilities", compose.parse_capabilities),
+    "capabilities": ("capabilities", compose.parse_linux_capabilities),
     "working_dir": ("working_dir", lambda node: node.text("working_dir")),
 }
 COMPONENT_KEYS = (*_FIELDS, "build", "dockerfile", "publish", "needs")

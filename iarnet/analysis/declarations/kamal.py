@@ -5,7 +5,7 @@ See https://kamal-deploy.org/docs/configuration/.
 
 from posixpath import basename, dirname
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.declarations.compose.service_fields import is_valid_env_name
 from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
@@ -21,7 +21,7 @@ class KamalReader:
     name = "kamal"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return a hint for each project with a Kamal configuration, or None if there is none."""
         paths = [
             path
@@ -29,7 +29,7 @@ class KamalReader:
             if basename(dirname(path)) == "config"
         ]
         found = [declared for path in paths if (declared := _read_config(files, path))]
-        return Declaration(components=found) if found else None
+        return DeclarationResult(components=found) if found else None
 
 
 def _read_config(files: RepoFiles, path: str) -> DeclaredComponent | None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from iarnet.analysis import jsonc
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.declarations.yaml_tree import load_yaml
 from iarnet.errors import InvalidComponent
@@ -45,9 +45,9 @@ class PaasConfigReader:
     name = "platforms"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return one component per declared process, or None if no file declares anything."""
-        declaration = Declaration()
+        declaration = DeclarationResult()
         for path in files.find_by_name(_READERS, depth=_MAX_DEPTH):
             reader, text = _READERS[posixpath.basename(path)], files.text(path)
             if text is None or len(text) > _MAX_CHARS:

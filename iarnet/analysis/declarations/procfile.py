@@ -3,7 +3,7 @@
 import posixpath
 import re
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
@@ -25,15 +25,15 @@ class ProcfileReader:
     name = "procfile"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return one component per process type, or None if there is no Procfile."""
-        declaration = Declaration()
+        declaration = DeclarationResult()
         for path in files.find_by_name(("Procfile",), depth=_MAX_DEPTH):
             _read_procfile(declaration, files, path)
         return declaration if declaration.components or declaration.warnings else None
 
 
-def _read_procfile(declaration: Declaration, files: RepoFiles, path: str) -> None:
+def _read_procfile(declaration: DeclarationResult, files: RepoFiles, path: str) -> None:
     text = files.text(path)
     if text is None:
         raise InvalidComponent(f"{path} is not a text file.", where=path, hint="Save it as UTF-8.")
@@ -63,7 +63,7 @@ def _read_procfile(declaration: Declaration, files: RepoFiles, path: str) -> Non
 
 
 def _process(
-    kind: str, command: str, directory: str, path: str, line: int, declaration: Declaration
+    kind: str, command: str, directory: str, path: str, line: int, declaration: DeclarationResult
 ) -> DeclaredComponent:
     taken = [component.name for component in declaration.components]
     process_name = to_component_name(kind)

@@ -5,11 +5,17 @@ import re
 from dataclasses import dataclass, field
 from typing import Any
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.analysis.declarations.kubernetes.container_fields import parse_positive_int
 from iarnet.analysis.declarations.quantities import command_to_argv
-from iarnet.analysis.declarations.yaml_tree import YamlNode, get_node, list_items, load_yaml, scalar_text
+from iarnet.analysis.declarations.yaml_tree import (
+    YamlNode,
+    get_yaml_node,
+    load_yaml,
+    yaml_list_items,
+    yaml_scalar_text,
+)
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Volume
 from iarnet.models.edge import Edge
@@ -31,7 +37,7 @@ class RenderBlueprintReader:
     name = "render"
     describes_whole_app = True
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the Blueprint's services and databases as components, or None if there is no Blueprint."""
         path = next((name for name in _FILE_NAMES if files.exists(name)), None)
         return _BlueprintTranslator(load_yaml(files, path)).read() if path else None
@@ -40,68 +46,80 @@ class RenderBlueprintReader:
 @dataclass
 class _BlueprintTranslator:
     document: YamlNode
-    declaration: Declaration = field(default_factory=Declaration)
+    declaration: DeclarationResult = field(default_factory=DeclarationResult)
     names: dict[str, str] = field(default_factory=dict)
 
-    def read(self) -> Declaration:
-        services = [entry for entry in list_items(get_node(self.document, "services")) if self._is_supported(entry)]
-        databases = list_items(get_node(self.document, "databases"))
+    def read(self) -> DeclarationResult:
+        services = [
+            entry for entry in yaml_list_items(get_yaml_node(self.document, "services")) if self._is_supported(entry)
+        ]
+        databases = yaml_list_items(get_yaml_node(self.document, "databases"))
         for entry in (*services, *databases):
-            name = scalar_text(get_node(entry, "name"))
+            name = yaml_scalar_text(get_yaml_node(entry, "name"))
             self.names[name] = make_unique_name(to_component_name(name), self.names.values())
         for entry in databases:
             self._add(entry, _postgres(entry))
         for entry in services:
-            self._add(entry, _cache() if scalar_text(get_node(entry, "type")) in _CACHES else self._service(entry))
+            self._add(
+                entry, _cache() if yaml_scalar_text(get_yaml_node(entry, "type")) in _CACHES else self._service(entry)
+            )
         return self.declaration
 
     def _is_supported(self, service: YamlNode) -> bool:
-        kind, name = scalar_text(get_node(service, "type")), scalar_text(get_node(service, "name"))
+        kind, name = (
+            yaml_scalar_text(get_yaml_node(service, "type")),
+            yaml_scalar_text(get_yaml_node(service, "name")),
+        )
         if kind == "cron":
             self._warn_skipped(f"{name} is skipped: scheduled jobs are not supported.", service)
         return bool(name) and (kind in _KINDS or kind in _CACHES)
 
     def _add(self, node: YamlNode, facts: dict[str, Any]) -> None:
-        name = self.names[scalar_text(get_node(node, "name"))]
+        name = self.names[yaml_scalar_text(get_yaml_node(node, "name"))]
         declared = DeclaredComponent(name, facts.pop("root", None), facts)
         declared.evidence.append(FieldEvidence("component", name, node.path, node.line))
         for fact, key in _EVIDENCE_KEYS:
-            source_node = get_node(node, key)
+            source_node = get_yaml_node(node, key)
             if fact in facts and source_node:
                 declared.evidence.append(
-                    FieldEvidence(fact, scalar_text(source_node), source_node.path, source_node.line)
+                    FieldEvidence(fact, yaml_scalar_text(source_node), source_node.path, source_node.line)
                 )
-        self._add_environment(declared, [*list_items(get_node(node, "envVars"))])
+        self._add_environment(declared, [*yaml_list_items(get_yaml_node(node, "envVars"))])
         self.declaration.components.append(declared)
 
     def _service(self, node: YamlNode) -> dict[str, Any]:
-        runtime = scalar_text(get_node(node, "runtime")) or scalar_text(get_node(node, "env"))
-        root = posixpath.normpath(scalar_text(get_node(node, "rootDir")) or ".")
-        kind = "static" if runtime == "static" else _KINDS[scalar_text(get_node(node, "type"))]
+        runtime = yaml_scalar_text(get_yaml_node(node, "runtime")) or yaml_scalar_text(get_yaml_node(node, "env"))
+        root = posixpath.normpath(yaml_scalar_text(get_yaml_node(node, "rootDir")) or ".")
+        kind = "static" if runtime == "static" else _KINDS[yaml_scalar_text(get_yaml_node(node, "type"))]
         facts: dict[str, Any] = {"root": root, "kind": kind}
-        image = scalar_text(get_node(node, "image", "url"))
+        image = yaml_scalar_text(get_yaml_node(node, "image", "url"))
         if image:
             facts |= {"image": image, "root": None}
         elif runtime == "docker":
             dockerfile = posixpath.normpath(
-                posixpath.join(root, scalar_text(get_node(node, "dockerfilePath")) or "Dockerfile")
+                posixpath.join(root, yaml_scalar_text(get_yaml_node(node, "dockerfilePath")) or "Dockerfile")
             )
-            context = posixpath.normpath(posixpath.join(root, scalar_text(get_node(node, "dockerContext")) or "."))
+            context = posixpath.normpath(
+                posixpath.join(root, yaml_scalar_text(get_yaml_node(node, "dockerContext")) or ".")
+            )
             facts["build"] = BuildSpec(context=context, dockerfile=dockerfile)
-        command = get_node(node, "startCommand") or get_node(node, "dockerCommand")
-        if scalar_text(command) and command:
-            facts["start_command"] = scalar_text(command)
+        command = get_yaml_node(node, "startCommand") or get_yaml_node(node, "dockerCommand")
+        if yaml_scalar_text(command) and command:
+            facts["start_command"] = yaml_scalar_text(command)
             if runtime in ("docker", "image"):
-                facts["command"] = command_to_argv(scalar_text(command), command.where)
-        path = scalar_text(get_node(node, "healthCheckPath"))
+                facts["command"] = command_to_argv(yaml_scalar_text(command), command.where)
+        path = yaml_scalar_text(get_yaml_node(node, "healthCheckPath"))
         if path.startswith("/"):
             facts["health"] = HealthCheck(type="http", path=path)
-        mount = scalar_text(get_node(node, "disk", "mountPath"))
+        mount = yaml_scalar_text(get_yaml_node(node, "disk", "mountPath"))
         if mount.startswith("/"):
             facts["volumes"] = (
-                Volume(name=to_component_name(scalar_text(get_node(node, "disk", "name")) or "data"), path=mount),
+                Volume(
+                    name=to_component_name(yaml_scalar_text(get_yaml_node(node, "disk", "name")) or "data"),
+                    path=mount,
+                ),
             )
-        count = parse_positive_int(get_node(node, "numInstances"))
+        count = parse_positive_int(get_yaml_node(node, "numInstances"))
         return (
             facts
             | ({"replicas": count} if count else {})
@@ -113,22 +131,25 @@ class _BlueprintTranslator:
         env: dict[str, EnvVar] = {}
         wired: dict[str, tuple[str, str]] = {}
         for item in items:
-            name, group = scalar_text(get_node(item, "key")), scalar_text(get_node(item, "fromGroup"))
-            for group_item in list_items(self._group(group)) if group else ():
-                if _ENV_NAME.fullmatch(scalar_text(get_node(group_item, "key"))):
-                    env[scalar_text(get_node(group_item, "key"))] = _variable(group_item, declared.name)
+            name, group = (
+                yaml_scalar_text(get_yaml_node(item, "key")),
+                yaml_scalar_text(get_yaml_node(item, "fromGroup")),
+            )
+            for group_item in yaml_list_items(self._group(group)) if group else ():
+                if _ENV_NAME.fullmatch(yaml_scalar_text(get_yaml_node(group_item, "key"))):
+                    env[yaml_scalar_text(get_yaml_node(group_item, "key"))] = _variable(group_item, declared.name)
             if not _ENV_NAME.fullmatch(name):
                 continue
-            source = get_node(item, "fromDatabase") or get_node(item, "fromService")
-            target = self.names.get(scalar_text(get_node(source, "name")))
-            part = _PROPERTIES.get(scalar_text(get_node(source, "property")))
+            source = get_yaml_node(item, "fromDatabase") or get_yaml_node(item, "fromService")
+            target = self.names.get(yaml_scalar_text(get_yaml_node(source, "name")))
+            part = _PROPERTIES.get(yaml_scalar_text(get_yaml_node(source, "property")))
             if source and target and part and target != declared.name:
                 wired[name] = target, part
                 self._add_edge(declared.name, target, item)
             else:
                 env[name] = _variable(item, declared.name)
             declared.evidence.append(
-                FieldEvidence(f"env.{name}", scalar_text(get_node(item, "value")), item.path, item.line)
+                FieldEvidence(f"env.{name}", yaml_scalar_text(get_yaml_node(item, "value")), item.path, item.line)
             )
         if env:
             declared.facts["env"] = tuple(env.values())
@@ -136,9 +157,14 @@ class _BlueprintTranslator:
             declared.facts["env_bindings"] = wired
 
     def _group(self, name: str) -> YamlNode | None:
-        groups = list_items(get_node(self.document, "envVarGroups"))
+        groups = yaml_list_items(get_yaml_node(self.document, "envVarGroups"))
         return next(
-            (get_node(entry, "envVars") for entry in groups if scalar_text(get_node(entry, "name")) == name), None
+            (
+                get_yaml_node(entry, "envVars")
+                for entry in groups
+                if yaml_scalar_text(get_yaml_node(entry, "name")) == name
+            ),
+            None,
         )
 
     def _add_edge(self, source: str, target: str, node: YamlNode) -> None:
@@ -166,10 +192,12 @@ _EVIDENCE_KEYS = (
 
 
 def _postgres(node: YamlNode) -> dict[str, Any]:
-    version = parse_positive_int(get_node(node, "postgresMajorVersion"))
+    version = parse_positive_int(get_yaml_node(node, "postgresMajorVersion"))
     named = (("POSTGRES_USER", "user"), ("POSTGRES_DB", "databaseName"))
     env = tuple(
-        EnvVar(name=variable, value=value) for variable, key in named if (value := scalar_text(get_node(node, key)))
+        EnvVar(name=variable, value=value)
+        for variable, key in named
+        if (value := yaml_scalar_text(get_yaml_node(node, key)))
     )
     return {"image": f"postgres:{version or 16}"} | ({"env": env} if env else {})
 
@@ -179,11 +207,11 @@ def _cache() -> dict[str, Any]:
 
 
 def _variable(item: YamlNode, owner: str) -> EnvVar:
-    name, value = scalar_text(get_node(item, "key")), get_node(item, "value")
-    if scalar_text(get_node(item, "generateValue")) == "true":
+    name, value = yaml_scalar_text(get_yaml_node(item, "key")), get_yaml_node(item, "value")
+    if yaml_scalar_text(get_yaml_node(item, "generateValue")) == "true":
         return EnvVar(name=name, value="{secret}", secret=f"{owner}/{to_component_name(name)}")
     return EnvVar(
         name=name,
-        value=scalar_text(value) if value else None,
-        required=scalar_text(get_node(item, "sync")) == "false",
+        value=yaml_scalar_text(value) if value else None,
+        required=yaml_scalar_text(get_yaml_node(item, "sync")) == "false",
     )

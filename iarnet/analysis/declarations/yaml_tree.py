@@ -111,24 +111,24 @@ def parse_yaml_documents(text: str, path: str) -> list[YamlNode]:
     )
 
 
-def get_node(node: YamlNode | None, *keys: str) -> YamlNode | None:
+def get_yaml_node(node: YamlNode | None, *keys: str) -> YamlNode | None:
     """Follow `keys` through nested mappings. Return None if a key is missing or a value is not a mapping."""
     for key in keys:
         node = node.value.get(key) if node and isinstance(node.value, dict) else None
     return node
 
 
-def list_items(node: YamlNode | None) -> list[YamlNode]:
+def yaml_list_items(node: YamlNode | None) -> list[YamlNode]:
     """Return the items of a YAML list, or an empty list for any other node."""
     return node.value if node and isinstance(node.value, list) else []
 
 
-def scalar_text(node: YamlNode | None) -> str:
+def yaml_scalar_text(node: YamlNode | None) -> str:
     """Return the text of a YAML scalar, or an empty string for any other node."""
     return "" if node is None or isinstance(node.value, dict | list) else node.raw
 
 
-def scalar_mapping(node: YamlNode | None) -> dict[str, str]:
+def yaml_scalar_mapping(node: YamlNode | None) -> dict[str, str]:
     """Return the entries of a YAML mapping that have scalar values, as text."""
     entries = node.value if node and isinstance(node.value, dict) else {}
     return {key: value.raw for key, value in entries.items() if not isinstance(value.value, dict | list)}

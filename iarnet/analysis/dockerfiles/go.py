@@ -77,8 +77,8 @@ def go_build_stages(build: GoBuild, name: str) -> list[str | None]:
         *_download_steps(build),
         "COPY . /src" if build.directory != "." or build.replaces else "COPY . .",
         f"COPY --from=pages {json.dumps([frontend_output, f'/src/{build.frontend[1]}'])}" if build.frontend else None,
-        instructions.run_instruction("go", "mod", "tidy") if build.needs_mod_init else None,
-        instructions.run_instruction(*_build_command(build), cache_dir="/root/.cache/go-build"),
+        instructions.format_run_instruction("go", "mod", "tidy") if build.needs_mod_init else None,
+        instructions.format_run_instruction(*_build_command(build), cache_dir="/root/.cache/go-build"),
     ]
 
 
@@ -87,10 +87,10 @@ def _download_steps(build: GoBuild) -> list[str]:
     if build.vendored or build.replaces:
         return []
     if build.needs_mod_init:
-        return [instructions.run_instruction("go", "mod", "init", "app")]
+        return [instructions.format_run_instruction("go", "mod", "init", "app")]
     directory = "" if build.directory == "." else f"{build.directory}/"
     files = [f"{directory}go.mod", *([f"{directory}go.sum"] if build.locked else [])]
-    return [f"COPY {json.dumps([*files, './'])}", instructions.run_instruction("go", "mod", "download")]
+    return [f"COPY {json.dumps([*files, './'])}", instructions.format_run_instruction("go", "mod", "download")]
 
 
 def _build_command(build: GoBuild) -> list[str]:

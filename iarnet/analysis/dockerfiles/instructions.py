@@ -24,12 +24,12 @@ def join_lines(*blocks: str | None) -> str:
     return "\n".join(block for block in blocks if block is not None) + "\n"
 
 
-def run_instruction(*argv: str, cache_dir: str = "") -> str:
-    """Return an exec-form `RUN` instruction. `cache_dir` is mounted as a build cache; see `cache_mounts`."""
-    return f"RUN {cache_mounts(cache_dir) if cache_dir else ''}{json.dumps(list(argv))}"
+def format_run_instruction(*argv: str, cache_dir: str = "") -> str:
+    """Return an exec-form `RUN` instruction. `cache_dir` is mounted as a build cache."""
+    return f"RUN {format_cache_mount_flags(cache_dir) if cache_dir else ''}{json.dumps(list(argv))}"
 
 
-def cache_mounts(*directories: str) -> str:
+def format_cache_mount_flags(*directories: str) -> str:
     """Return `RUN` flags that cache directories between builds of an application, outside the image.
 
     The mounts are locked, because most tools do not expect concurrent access from other containers.
@@ -45,7 +45,7 @@ def cmd_instruction(start: str) -> str:
     if len(start) > MAX_COMMAND_LENGTH:
         return f"CMD {json.dumps(['/bin/sh', '-c', start])}"
     if needs_shell(start):
-        return f"CMD {json.dumps(['/bin/sh', '-c', exec_last_command(start)])}"
+        return f"CMD {json.dumps(['/bin/sh', '-c', prefix_last_command_with_exec(start)])}"
     return f"CMD {json.dumps(shlex.split(start))}"
 
 
@@ -68,7 +68,7 @@ def runtime_uid(dockerfile: str) -> str:
     return next(iter(_USER.findall(dockerfile)[-1:]), "")
 
 
-def insert_before_user(dockerfile: str, step: str) -> str:
+def insert_before_user_instruction(dockerfile: str, step: str) -> str:
     """Insert an instruction before the last `USER`, so that it runs as root in the final stage."""
     offset = [*_USER.finditer(dockerfile)][-1].start()
     return f"{dockerfile[:offset]}{step}\n{dockerfile[offset:]}"
@@ -97,7 +97,7 @@ def needs_shell(command: str) -> bool:
         return True
 
 
-def exec_last_command(command: str) -> str:
+def prefix_last_command_with_exec(command: str) -> str:
     """Turn `a && b` into `a && exec b`. Commands with pipes, subshells or background jobs are unchanged."""
     masked = _QUOTED.sub(lambda match: "x" * len(match[0]), command)
     cut = max((match.end() for match in re.finditer(r"&&|;", masked)), default=0)

@@ -104,7 +104,7 @@ def _maven_stage(build: JavaBuild) -> list[str]:
         f"FROM maven:3-eclipse-temurin-{build.version} AS build",
         "WORKDIR /src",
         "COPY . .",
-        instructions.run_instruction(*quiet, *module, *goals, "-DskipTests", cache_dir="/root/.m2"),
+        instructions.format_run_instruction(*quiet, *module, *goals, "-DskipTests", cache_dir="/root/.m2"),
         _collect_artifacts(build, "target", "quarkus-app"),
     ]
 
@@ -120,7 +120,7 @@ def _gradle_stage(build: JavaBuild) -> list[str]:
         f"FROM {image} AS build",
         "WORKDIR /src",
         "COPY . .",
-        instructions.run_instruction(*program, "--no-daemon", f"{project}{task}", cache_dir=f"{home}/.gradle"),
+        instructions.format_run_instruction(*program, "--no-daemon", f"{project}{task}", cache_dir=f"{home}/.gradle"),
         _collect_artifacts(build, "build/libs", "../quarkus-app"),
     ]
 

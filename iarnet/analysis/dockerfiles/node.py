@@ -105,7 +105,7 @@ def _build_stage(build: NodeBuild, workdir: str, name: str = "build") -> list[st
         "WORKDIR /app",
         *([_copy_all(build)] if build.copy_source_first else [_copy(build, path) for path in build.manifests]),
         _install_step(build, production=production),
-        instructions.run_instruction(
+        instructions.format_run_instruction(
             "npm", "install", "--prefix", "/", "--no-save", "--no-audit", "--no-fund", *build.parent_packages
         )
         if build.parent_packages
@@ -118,9 +118,11 @@ def _build_stage(build: NodeBuild, workdir: str, name: str = "build") -> list[st
             for command in build.prebuild_commands
         ),
         # Before version 1.6, Turborepo only works from the workspace root.
-        instructions.run_instruction(*_build_command(build)) if _uses_turbo(build) else None,
+        instructions.format_run_instruction(*_build_command(build)) if _uses_turbo(build) else None,
         None if workdir == "/app" else f"WORKDIR {workdir}",
-        instructions.run_instruction(*_build_command(build)) if has_build_step and not _uses_turbo(build) else None,
+        instructions.format_run_instruction(*_build_command(build))
+        if has_build_step and not _uses_turbo(build)
+        else None,
         _prune_step(build) if build.prune and has_build_step else None,
     ]
 
@@ -136,7 +138,7 @@ def _run_stage(build: NodeBuild, workdir: str) -> list[str | None]:
         instructions.apt_install(build.system_packages),
         _install_manager_step(build) if build.manager_at_run else None,
         # Installed globally, so that the project's package manager cannot prune them.
-        instructions.run_instruction("npm", "install", "--global", *build.global_packages)
+        instructions.format_run_instruction("npm", "install", "--global", *build.global_packages)
         if build.global_packages
         else None,
         "WORKDIR /app",
@@ -170,7 +172,7 @@ def _install_manager_step(build: NodeBuild) -> str | None:
     )
     if build.manager == "yarn":
         package = f"@yarnpkg/cli-dist@{build.manager_version}" if _is_yarn_berry(build) else "yarn@1"
-    return instructions.run_instruction("npm", "install", "--global", "--force", package) if package else None
+    return instructions.format_run_instruction("npm", "install", "--global", "--force", package) if package else None
 
 
 def _install_step(build: NodeBuild, *, production: bool) -> str:
@@ -181,7 +183,7 @@ def _install_step(build: NodeBuild, *, production: bool) -> str:
     """
     exact = _install_command(build, production=production)
     if build.manager != "npm" and not build.locked:
-        return instructions.run_instruction(*exact)
+        return instructions.format_run_instruction(*exact)
     loose = _install_command(replace(build, locked=False), production=production)
     fallback = shlex.join([*loose, *(["--legacy-peer-deps"] if build.manager == "npm" else [])])
     if build.may_need_compiler:
@@ -240,7 +242,9 @@ def _prune_step(build: NodeBuild) -> str | None:
     if build.directory != "." or build.manager == "bun" or _is_yarn_berry(build):
         return None
     if build.manager == "yarn":
-        return instructions.run_instruction("yarn", "install", "--production", "--ignore-scripts", "--prefer-offline")
+        return instructions.format_run_instruction(
+            "yarn", "install", "--production", "--ignore-scripts", "--prefer-offline"
+        )
     if build.manager == "pnpm":
-        return instructions.run_instruction("pnpm", "prune", "--prod")
-    return instructions.run_instruction("npm", "prune", "--omit=dev")
+        return instructions.format_run_instruction("pnpm", "prune", "--prod")
+    return instructions.format_run_instruction("npm", "prune", "--omit=dev")

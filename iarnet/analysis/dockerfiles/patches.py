@@ -5,7 +5,7 @@ import re
 import shlex
 from posixpath import join
 
-from iarnet.analysis.dockerfiles.instructions import run_instruction
+from iarnet.analysis.dockerfiles.instructions import format_run_instruction
 
 _COPY_CONTEXT = re.compile(r"^COPY (?:--chown=\S+ )?\. (\S+)$", re.MULTILINE)
 
@@ -19,7 +19,7 @@ def patch_source_file(dockerfile: str, path: str, edits: str) -> str:
     if path.startswith("../"):
         return dockerfile
     return _COPY_CONTEXT.sub(
-        lambda found: f"{found[0]}\n{run_instruction('sed', '-i', edits, join(found[1], path))}", dockerfile
+        lambda found: f"{found[0]}\n{format_run_instruction('sed', '-i', edits, join(found[1], path))}", dockerfile
     )
 
 

@@ -88,9 +88,9 @@ def _assets_stage(script: str) -> list[str]:
         "FROM node:22-slim AS assets",
         "WORKDIR /src",
         "COPY package*.json ./",
-        instructions.run_instruction("npm", "install", "--no-audit", "--no-fund"),
+        instructions.format_run_instruction("npm", "install", "--no-audit", "--no-fund"),
         "COPY . .",
-        instructions.run_instruction("npm", "run", script),
+        instructions.format_run_instruction("npm", "run", script),
         "",
     ]
 
@@ -109,7 +109,7 @@ def _run_stage(build: PhpBuild) -> list[str | None]:
         "COPY --chown=33:33 . .",
         "COPY --from=assets --chown=33:33 /src/public ./public" if build.assets else None,
         "ENV COMPOSER_ALLOW_SUPERUSER=1" if build.uses_composer else None,
-        instructions.run_instruction(
+        instructions.format_run_instruction(
             "composer", "install", "--no-dev", "--no-interaction", "--optimize-autoloader", "--no-scripts"
         )
         if build.uses_composer
@@ -136,7 +136,7 @@ def _extension_steps(extensions: frozenset[str]) -> list[str | None]:
         instructions.apt_install((*libraries, "git", "unzip")),
         # Without these options, GD cannot read JPEG or WebP images.
         "RUN docker-php-ext-configure gd --with-freetype --with-jpeg --with-webp" if "gd" in compiled else None,
-        instructions.run_instruction("docker-php-ext-install", *compiled) if compiled else None,
+        instructions.format_run_instruction("docker-php-ext-install", *compiled) if compiled else None,
         f"RUN pecl install {' '.join(pecl)} && docker-php-ext-enable {' '.join(pecl)}" if pecl else None,
     ]
 

@@ -58,7 +58,9 @@ def generate_python_dockerfile(build: PythonBuild) -> str:
         "WORKDIR /app",
         instructions.env_instruction(dict.fromkeys(build.version_variables, "0.0.0")),
         *_dependency_steps(build),
-        instructions.run_instruction("pip", "install", *build.start_packages) if build.start_packages else None,
+        instructions.format_run_instruction("pip", "install", *build.start_packages)
+        if build.start_packages
+        else None,
         *_project_steps(build),
         "",
         f"FROM python:{build.version}-slim",
@@ -90,7 +92,7 @@ def _system_packages_step(build: PythonBuild) -> str | None:
 
 def _install_manager_step(build: PythonBuild) -> str | None:
     """Install the package manager outside the virtual environment that it populates."""
-    return None if build.manager == "pip" else instructions.run_instruction("pip", "install", build.manager)
+    return None if build.manager == "pip" else instructions.format_run_instruction("pip", "install", build.manager)
 
 
 def _dependency_steps(build: PythonBuild) -> list[str]:
@@ -101,39 +103,39 @@ def _dependency_steps(build: PythonBuild) -> list[str]:
             return [
                 environment,
                 "COPY . .",
-                instructions.run_instruction(*_UV_SYNC, "--no-editable", "--package", build.member),
+                instructions.format_run_instruction(*_UV_SYNC, "--no-editable", "--package", build.member),
             ]
-        return [environment, *copy, instructions.run_instruction(*_UV_SYNC, "--no-install-project")]
+        return [environment, *copy, instructions.format_run_instruction(*_UV_SYNC, "--no-install-project")]
     if build.manager == "poetry":
         return [
             *copy,
-            instructions.run_instruction(
+            instructions.format_run_instruction(
                 "poetry", "install", "--only", "main", "--no-root", "--no-interaction", "--no-cache"
             ),
         ]
     if build.manager == "pdm":
-        export = instructions.run_instruction("pdm", "export", "--prod", "--output", "/tmp/requirements.txt")
+        export = instructions.format_run_instruction("pdm", "export", "--prod", "--output", "/tmp/requirements.txt")
         return [
             *copy,
             export,
-            instructions.run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
+            instructions.format_run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
         ]
     if build.manager == "pipenv":
         export = "RUN pipenv requirements --hash > /tmp/requirements.txt"
         return [
             *copy,
             export,
-            instructions.run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
+            instructions.format_run_instruction("pip", "install", "--requirement", "/tmp/requirements.txt"),
         ]
     if build.requirements:
         return [
             *copy,
-            instructions.run_instruction(
+            instructions.format_run_instruction(
                 "pip", "install", "--requirement", build.requirements, *build.extra_requirements
             ),
         ]
     return (
-        [instructions.run_instruction("pip", "install", *build.packages, *build.extra_requirements)]
+        [instructions.format_run_instruction("pip", "install", *build.packages, *build.extra_requirements)]
         if build.packages or build.extra_requirements
         else []
     )
@@ -146,5 +148,5 @@ def _project_steps(build: PythonBuild) -> list[str]:
     if not build.install_project or build.member:
         return []
     if build.manager == "uv":
-        return ["COPY . .", instructions.run_instruction(*_UV_SYNC, "--no-editable")]
-    return ["COPY . .", instructions.run_instruction("pip", "install", "--no-deps", ".")]
+        return ["COPY . .", instructions.format_run_instruction(*_UV_SYNC, "--no-editable")]
+    return ["COPY . .", instructions.format_run_instruction("pip", "install", "--no-deps", ".")]

@@ -83,4 +83,4 @@ def _build_step(manifest: str, binary: str) -> str:
         program,
         f"install -D {shlex.quote(f'target/release/{binary}')} {_BINARY_PATH}",
     )
-    return f"RUN {instructions.cache_mounts(*_CACHE_DIRS)}{' && '.join(steps)}"
+    return f"RUN {instructions.format_cache_mount_flags(*_CACHE_DIRS)}{' && '.join(steps)}"

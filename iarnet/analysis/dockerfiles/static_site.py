@@ -38,7 +38,7 @@ def nginx_stage(copy: str, site: NginxSite) -> list[str]:
     ]
 
 
-def add_api_proxy(dockerfile: str, address: str, strip_prefix: str = "") -> str:
+def add_nginx_api_proxy(dockerfile: str, address: str, strip_prefix: str = "") -> str:
     """Make a site proxy API requests to `address`, as front-end development servers do.
 
     A request is proxied if its path starts with `/api/`, or if it matches no file and does not accept HTML.

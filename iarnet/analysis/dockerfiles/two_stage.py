@@ -67,4 +67,4 @@ def generate_two_stage_dockerfile(build: TwoStageBuild) -> str:
 
 
 def _instruction(step: tuple[str, ...] | str, cache_dir: str = "") -> str:
-    return step if isinstance(step, str) else instructions.run_instruction(*step, cache_dir=cache_dir)
+    return step if isinstance(step, str) else instructions.format_run_instruction(*step, cache_dir=cache_dir)

@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_matches, join_path, list_file_names
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path, list_file_names
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
 )
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
 
 FRAMEWORKS = (
     ("crow", re.compile(r"#include\s{0,20}[<\"]crow"), FrameworkSpec("crow", (), 18080)),
@@ -21,7 +21,7 @@ FRAMEWORKS = (
     ("httplib", re.compile(r"#include\s{0,20}[<\"]httplib\.h"), FrameworkSpec("httplib", (), 8080)),
     ("pistache", re.compile(r"#include\s{0,20}[<\"]pistache/"), FrameworkSpec("pistache", (), 9080)),
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".c", ".cc", ".cpp", ".cxx", ".h", ".hpp"),
     re.compile(r"\bgetenv\(\s{0,20}\"(?P<name>[A-Za-z_]\w{0,80})\"\s{0,20}\)"),
     listen=re.compile(r"(?:\bhtons\(|\.port\(|\.listen\(|addListener\(|Port\()(?P<at>[^\n;]{1,120})"),
@@ -104,7 +104,7 @@ class CDetector:
             tools=("build-essential", "git", "ca-certificates", *tool.packages),
             packages=("ca-certificates",),
         )
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             language,
             manifest,
@@ -117,13 +117,13 @@ class CDetector:
             long_running=code.long_running,
             render_dockerfile=lambda port, env: generate_two_stage_dockerfile(replace(stages, port=port, env=env)),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 def _executable_name(tool: _BuildSystem, text: str) -> str | None:
     """Return the first executable that is not a test, benchmark or example, with `${PROJECT_NAME}` expanded."""
     project = re.search(r"\bproject\(\s{0,20}['\"]?([\w.-]{1,80})", text, re.IGNORECASE)
-    candidates = [next(group for group in found.groups() if group) for found in find_matches(tool.binary, text)]
+    candidates = [next(group for group in found.groups() if group) for found in find_regex_matches(tool.binary, text)]
     for name in candidates:
         expanded = project[1] if "${PROJECT_NAME}" in name and project else name
         if not re.search(r"test|bench|example|\$", expanded, re.IGNORECASE) and not expanded.endswith(

@@ -3,8 +3,8 @@
 import re
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import SocketListener
-from iarnet.analysis.ecosystems.manifests import join_path, line_at
+from iarnet.analysis.ecosystems.manifests import join_path, line_number_at
+from iarnet.analysis.ecosystems.scan_results import SocketListener
 
 _MAX_CONFIG_CHARS = 100_000
 _FRAMEWORK_CONFIG = "conf/app.conf"
@@ -28,7 +28,7 @@ _PORT = re.compile(
 )
 
 
-def find_configured_listener(files: RepoFiles, root: str, *, opens_port: bool) -> SocketListener | None:
+def find_listener_in_config_files(files: RepoFiles, root: str, *, opens_port: bool) -> SocketListener | None:
     """Return a listener for the port in the first conventional config file that sets one.
 
     Args:
@@ -41,5 +41,5 @@ def find_configured_listener(files: RepoFiles, root: str, *, opens_port: bool) -
         found = _PORT.search((files.text(path) or "")[:_MAX_CONFIG_CHARS])
         port = int(next(group for group in found.groups() if group)) if found else 0
         if found and 0 < port < 65536:
-            return SocketListener(path, line_at(found.string, found.end()), port)
+            return SocketListener(path, line_number_at(found.string, found.end()), port)
     return None

@@ -8,17 +8,23 @@ from typing import Any
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, get_mapping, join_path, list_file_names, read_json
-from iarnet.analysis.ecosystems.profile_builder import FrameworkSpec, ServiceOutline, build_profile
-from iarnet.analysis.ecosystems.source_patterns import ScannedSources, SourcePatterns, scan_sources
-from iarnet.analysis.ecosystems.tool_versions import find_pinned_version
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    get_nested_mapping,
+    join_path,
+    list_file_names,
+    read_json,
+)
+from iarnet.analysis.ecosystems.profile_builder import DetectedService, FrameworkSpec, build_project_profile
+from iarnet.analysis.ecosystems.source_patterns import ScannedSources, SourceScanPatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version
 
 FRAMEWORKS = (
     FrameworkSpec("fresh", ("fresh",), 8000, serves_html=True),
     FrameworkSpec("oak", ("oak",), 8000),
     FrameworkSpec("hono", ("hono",), 8000),
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".ts", ".tsx", ".js", ".mjs", ".jsx"),
     re.compile(
         r"Deno\.env\.get\(\s{0,20}[\"'](?P<name>[A-Za-z_]\w{0,80})[\"']\s{0,20}\)(?:\s{0,9}(?:\|\||\?\?)\s{0,9}[\"']?(?P<default>[\w.:/-]{1,100}))?"
@@ -65,13 +71,13 @@ class DenoDetector:
         manifest = join_path(root, config or entry or ".")
         dependencies: dict[str, int | None] = dict.fromkeys(_imported_packages(files, root, config, code))
         framework = next((f for f in FRAMEWORKS if f.name in dependencies), None)
-        version = find_pinned_version(files, root, "deno", (".deno-version", ".dvmrc"), evidence)
-        task_line = find_line(files.text(manifest), '"start"') if config else None
+        version = find_pinned_tool_version(files, root, "deno", (".deno-version", ".dvmrc"), evidence)
+        task_line = find_line_number(files.text(manifest), '"start"') if config else None
         image = f"denoland/deno:{version if version and version.count('.') == 2 else '2'}"
         steps = (("deno", "cache", entry),) if entry else ()
         artifacts = (("/src", "/app"), ("/deno-dir", "/deno-dir"))
         stages = TwoStageBuild(image, image, command, steps=steps, artifacts=artifacts)
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "typescript" if (entry or "").endswith(("ts", "tsx")) or entry is None else "javascript",
             manifest,
@@ -83,7 +89,7 @@ class DenoDetector:
             dependencies=dependencies,
             render_dockerfile=lambda port, env: generate_two_stage_dockerfile(replace(stages, port=port, env=env)),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 def _has_parent_project(files: RepoFiles, root: str) -> bool:
@@ -106,7 +112,7 @@ def _default_start_command(files: RepoFiles, root: str, config: str | None, entr
 
 
 def _read_tasks(files: RepoFiles, root: str, config: str) -> dict[str, Any]:
-    return get_mapping(read_json(files, join_path(root, config), strict=True), "tasks")
+    return get_nested_mapping(read_json(files, join_path(root, config), strict=True), "tasks")
 
 
 def _imported_packages(files: RepoFiles, root: str, config: str | None, code: ScannedSources) -> list[str]:

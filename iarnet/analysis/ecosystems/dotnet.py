@@ -8,15 +8,15 @@ from xml.etree.ElementTree import Element
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.dotnet import DotnetBuild, generate_dotnet_dockerfile
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, join_path, list_file_names, read_xml
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_file_names, read_xml
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
     match_framework,
 )
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
 from iarnet.models.component import ComponentKind
 
 _LANGUAGE_BY_SUFFIX = {".csproj": "c#", ".fsproj": "f#", ".vbproj": "vb"}
@@ -40,7 +40,7 @@ _ENV_READ = (
     r"(?:Environment\.GetEnvironmentVariable\(\s{0,20}\"(?=[A-Za-z_])|[cC]onfiguration\[\"(?=[A-Z0-9_]{1,80}\"))"
     r"(?P<name>\w{1,80})\"\s{0,20}[\])]"
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".cs", ".fs", ".vb"),
     re.compile(rf"{_ENV_READ}(?:\s{{0,20}}\?\?\s{{0,20}}\"(?P<default>[^\"\n]{{0,200}})\")?"),
     listen=re.compile(
@@ -94,7 +94,7 @@ class DotnetDetector:
             context,
             web=framework is not None and framework.port is not None,
         )
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             language,
             manifest,
@@ -109,7 +109,7 @@ class DotnetDetector:
             context=context,
             render_dockerfile=lambda port, env: generate_dotnet_dockerfile(replace(build, port=port, env=env)),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 def _component_kind(framework: FrameworkSpec | None) -> ComponentKind | None:
@@ -138,7 +138,9 @@ def _dependencies(files: RepoFiles, manifest: str, document: Element | None) -> 
     ]
     sdks = [(document.get("Sdk") or "") if document is not None else ""]
     sdks += [e.get("Name") or "" for e in _find_elements(document, "Sdk")]
-    return {name.partition("/")[0].lower(): find_line(text, f'"{name}"') for name in [*sdks, *packages] if name}
+    return {
+        name.partition("/")[0].lower(): find_line_number(text, f'"{name}"') for name in [*sdks, *packages] if name
+    }
 
 
 def _with_aspire_drivers(dependencies: dict[str, int | None]) -> dict[str, int | None]:
@@ -202,5 +204,5 @@ def _dotnet_version(files: RepoFiles, manifest: str, document: Element | None, e
     found = re.search(r"net(?:coreapp)?(\d{1,2}\.\d)", target)
     if not found:
         return DEFAULT_VERSION
-    evidence.add("version", found[1], manifest, find_line(files.text(manifest), basename(target)))
+    evidence.add("version", found[1], manifest, find_line_number(files.text(manifest), basename(target)))
     return found[1]

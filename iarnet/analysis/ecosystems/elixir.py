@@ -7,16 +7,16 @@ from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.elixir import ElixirBuild, generate_elixir_dockerfile
 from iarnet.analysis.ecosystems import migration_commands
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_matches, join_path, line_at
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path, line_number_at
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
     match_framework,
 )
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
-from iarnet.analysis.ecosystems.tool_versions import find_pinned_version, to_major_minor
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version, to_major_minor
 
 DEFAULT_VERSION = "1.17"
 FRAMEWORKS = (
@@ -25,7 +25,7 @@ FRAMEWORKS = (
     ),
     FrameworkSpec("plug", ("plug_cowboy", "bandit", "cowboy"), 4000),
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".ex", ".exs"),
     re.compile(
         r"System\.(?:get_env|fetch_env!)\(\s{0,20}\"(?P<name>[A-Z][A-Z0-9_]{0,80})\"\s{0,20}\)?"
@@ -57,7 +57,7 @@ class ElixirDetector:
         evidence = EvidenceCollector()
         text = (files.text(manifest) or "")[:200_000]
         dependencies: dict[str, int | None] = {
-            found[1]: line_at(text, found.start(1)) for found in find_matches(_DEPENDENCY, text)
+            found[1]: line_number_at(text, found.start(1)) for found in find_regex_matches(_DEPENDENCY, text)
         }
         app = _APP.search(text)
         framework = match_framework(FRAMEWORKS, dependencies)
@@ -79,19 +79,19 @@ class ElixirDetector:
             assets="assets.deploy" in text,
             locked=files.exists(join_path(root, "mix.lock")),
         )
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "elixir",
             manifest,
             command,
             framework=framework,
-            line=line_at(text, app.start()),
+            line=line_number_at(text, app.start()),
             facts=code.facts,
             dependencies=dependencies,
             long_running=True,
             render_dockerfile=lambda port, env: generate_elixir_dockerfile(replace(build, port=port, env=env)),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 def _start_command(start: str | None, app: str) -> str:
@@ -100,7 +100,7 @@ def _start_command(start: str | None, app: str) -> str:
 
 
 def _elixir_version(files: RepoFiles, root: str, text: str, evidence: EvidenceCollector) -> str:
-    if requested := find_pinned_version(files, root, "elixir", (".elixir-version",), evidence):
+    if requested := find_pinned_tool_version(files, root, "elixir", (".elixir-version",), evidence):
         return to_major_minor(requested)
     found = _VERSION_REQUIREMENT.search(text)
     if not found:

@@ -77,13 +77,13 @@ def read_xml(files: RepoFiles, path: str, *, strict: bool = False) -> ElementTre
     return _read_manifest(files, path, _parse_xml, strict=strict)
 
 
-def find_line(text: str | None, substring: str) -> int | None:
+def find_line_number(text: str | None, substring: str) -> int | None:
     """Return the 1-based number of the first line that contains `substring`, or None."""
     found = (text or "").find(substring)
-    return None if found < 0 else line_at(text or "", found)
+    return None if found < 0 else line_number_at(text or "", found)
 
 
-def line_at(text: str, offset: int) -> int:
+def line_number_at(text: str, offset: int) -> int:
     """Return the 1-based number of the line that contains the character at `offset`."""
     return text.count("\n", 0, offset) + 1
 
@@ -106,12 +106,12 @@ def list_source_files(
     return found
 
 
-def find_matches(pattern: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
+def find_regex_matches(pattern: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
     """Return the first `MAX_MATCHES` matches; a file with more is unlikely to be ordinary source code."""
     return islice(pattern.finditer(text), MAX_MATCHES)
 
 
-def has_match(pattern: re.Pattern[str], text: str) -> bool:
+def has_regex_match(pattern: re.Pattern[str], text: str) -> bool:
     """Return whether the pattern matches anywhere in the text."""
     return pattern.search(text) is not None
 
@@ -121,16 +121,16 @@ def get_string_list(value: Any) -> list[str]:
     return [item for item in value if isinstance(item, str)] if isinstance(value, list) else []
 
 
-def get_mapping(value: Any, *keys: str) -> dict[str, Any]:
+def get_nested_mapping(value: Any, *keys: str) -> dict[str, Any]:
     """Return the mapping at the key path `keys`, or an empty dict if it is missing or has another type."""
     for key in keys:
         value = value.get(key) if isinstance(value, dict) else None
     return value if isinstance(value, dict) else {}
 
 
-def get_string(value: Any, *keys: str) -> str | None:
+def get_nested_string(value: Any, *keys: str) -> str | None:
     """Return the string at the key path `keys`, or None if it is missing or has another type."""
-    found = get_mapping(value, *keys[:-1]).get(keys[-1])
+    found = get_nested_mapping(value, *keys[:-1]).get(keys[-1])
     return found if isinstance(found, str) else None
 
 

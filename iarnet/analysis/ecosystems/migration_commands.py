@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from posixpath import dirname, relpath
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import get_mapping, get_string, join_path
+from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
 
@@ -48,7 +48,7 @@ def node_migration_command(files: RepoFiles, project: NodeProject) -> str:
     if any(_MIGRATION_COMMAND.search(project.scripts.get(name, "")) for name in _LIFECYCLE_SCRIPTS):
         return ""
     if "prisma" in dependencies:
-        configured = get_string(get_mapping(project.package, "prisma"), "schema")
+        configured = get_nested_string(get_nested_mapping(project.package, "prisma"), "schema")
         candidates = (configured, "prisma/schema.prisma", "schema.prisma")
         schema = next((path for path in candidates if path and files.exists(join_path(root, path))), "")
         migrations = files.paths(join_path(root, join_path(dirname(schema), "migrations")))

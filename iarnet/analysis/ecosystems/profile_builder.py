@@ -6,19 +6,19 @@ from dataclasses import dataclass, field
 
 from iarnet.analysis.base import ProjectProfile
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.code_facts import (
+from iarnet.analysis.ecosystems.default_resources import estimate_resources
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.scan_results import (
     LOOPBACK_HOSTS,
-    CodeFacts,
     PortProtocol,
     SocketListener,
+    SourceScanResult,
     build_health_check,
     collect_env_vars,
     find_health_route,
     find_primary_listener,
     make_ports,
 )
-from iarnet.analysis.ecosystems.default_resources import estimate_resources
-from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.models.component import ComponentKind
 
 DEFAULT_PORT = 8080
@@ -46,8 +46,8 @@ class FrameworkSpec:
 
 
 @dataclass(frozen=True)
-class ServiceOutline:
-    """A detector's findings about one service, from which `build_profile` derives the rest.
+class DetectedService:
+    """A detector's findings about one service, from which `build_project_profile` derives the rest.
 
     Attributes:
         manifest: The file that identifies the language.
@@ -68,7 +68,7 @@ class ServiceOutline:
     file: str = ""
     line: int | None = None
     confidence: float = 0.9
-    facts: CodeFacts = field(default_factory=CodeFacts)
+    facts: SourceScanResult = field(default_factory=SourceScanResult)
     dependencies: Mapping[str, int | None] = field(default_factory=dict)
     kind: ComponentKind | None = None
     long_running: bool = False
@@ -87,7 +87,7 @@ def match_framework(
     return next((f for f in frameworks if any(_has_marker(marker, dependencies) for marker in f.markers)), None)
 
 
-def build_profile(outline: ServiceOutline, evidence: EvidenceCollector) -> ProjectProfile:
+def build_project_profile(outline: DetectedService, evidence: EvidenceCollector) -> ProjectProfile:
     """Derive kind, port, environment variables, health check, resources and evidence from an outline."""
     listener = find_primary_listener(outline.facts)
     kind = outline.kind or _component_kind(outline)
@@ -144,7 +144,7 @@ def _has_marker(marker: str, dependencies: Mapping[str, int | None]) -> bool:
     return marker in dependencies
 
 
-def _component_kind(outline: ServiceOutline) -> ComponentKind:
+def _component_kind(outline: DetectedService) -> ComponentKind:
     if kind := start_commands.infer_component_kind(outline.start):
         return kind
     command_port = start_commands.parse_port(outline.start) or start_commands.parse_port_variable(outline.start)
@@ -154,7 +154,7 @@ def _component_kind(outline: ServiceOutline) -> ComponentKind:
     return "worker" if outline.long_running or outline.framework else "job"
 
 
-def _select_port(outline: ServiceOutline, listener: SocketListener | None) -> tuple[int | None, PortProtocol]:
+def _select_port(outline: DetectedService, listener: SocketListener | None) -> tuple[int | None, PortProtocol]:
     default_port = outline.framework.port if outline.framework and outline.framework.port else DEFAULT_PORT
     protocol = outline.framework.protocol if outline.framework else "http"
     if port := start_commands.parse_port(outline.start) or outline.fixed_port:
@@ -164,7 +164,7 @@ def _select_port(outline: ServiceOutline, listener: SocketListener | None) -> tu
     return default_port, protocol
 
 
-def _port_env_values(outline: ServiceOutline, listener: SocketListener | None, port: int | None) -> dict[str, str]:
+def _port_env_values(outline: DetectedService, listener: SocketListener | None, port: int | None) -> dict[str, str]:
     """Return the environment variables that make the service listen on `port` on all interfaces."""
     if port is None:
         return {}
@@ -180,7 +180,7 @@ def _port_env_values(outline: ServiceOutline, listener: SocketListener | None, p
 
 
 def _record_evidence(
-    outline: ServiceOutline, listener: SocketListener | None, port: int | None, evidence: EvidenceCollector
+    outline: DetectedService, listener: SocketListener | None, port: int | None, evidence: EvidenceCollector
 ) -> None:
     file = outline.file or outline.manifest
     evidence.add("language", outline.language, outline.manifest)
@@ -212,5 +212,5 @@ def _is_framework_package(framework: FrameworkSpec, name: str) -> bool:
     return any(_has_marker(marker, {name: None}) for marker in framework.markers)
 
 
-def _binds_all_interfaces(outline: ServiceOutline) -> bool:
+def _binds_all_interfaces(outline: DetectedService) -> bool:
     return bool(outline.framework and any(value.startswith("0.0.0.0") for _, value in outline.framework.server_env))

@@ -7,16 +7,22 @@ from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.ruby import RubyBuild, generate_ruby_dockerfile
 from iarnet.analysis.ecosystems import migration_commands
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, find_matches, join_path, line_at, list_file_names
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    find_regex_matches,
+    join_path,
+    line_number_at,
+    list_file_names,
+)
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
     match_framework,
 )
-from iarnet.analysis.ecosystems.source_patterns import ScannedSources, SourcePatterns, scan_sources
-from iarnet.analysis.ecosystems.tool_versions import VERSION_NUMBER, find_pinned_version, to_major_minor
+from iarnet.analysis.ecosystems.source_patterns import ScannedSources, SourceScanPatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import VERSION_NUMBER, find_pinned_tool_version, to_major_minor
 
 DEFAULT_VERSION = "3.3"
 FRAMEWORKS = (
@@ -27,7 +33,7 @@ FRAMEWORKS = (
     FrameworkSpec("roda", ("roda",), 9292),
     FrameworkSpec("sidekiq", ("sidekiq",), None),
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".rb", ".ru"),
     re.compile(
         r"\bENV(?:\.fetch\(|\[)\s{0,20}[\"'](?P<name>[A-Z][A-Z0-9_]{0,80})[\"']"
@@ -74,7 +80,7 @@ class RubyDetector:
         command, file = (start, manifest) if start else default_start or ("", manifest)
         if framework and framework.name == "rails":
             code.facts.record_env("SECRET_KEY_BASE", manifest, dependencies.get("rails") or 1)
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "ruby",
             manifest,
@@ -97,7 +103,7 @@ class RubyDetector:
             render_dockerfile=lambda port, env: generate_ruby_dockerfile(replace(build, port=port, env=env)),
             workers=() if start else _sidekiq_workers(outline, build),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 _SERVER_COMMAND = re.compile(r"\b(?:rails s(?:erver)?|puma|rackup|unicorn|thin|passenger|falcon)\b")
@@ -113,7 +119,7 @@ def _install_files(files: RepoFiles, root: str, file_names: frozenset[str]) -> t
 
 def _read_gems(files: RepoFiles, manifest: str) -> dict[str, int | None]:
     text = (files.text(manifest) or "")[:200_000]
-    return {found[1]: line_at(text, found.start(1)) for found in find_matches(_GEM, text)}
+    return {found[1]: line_number_at(text, found.start(1)) for found in find_regex_matches(_GEM, text)}
 
 
 def _required_libraries(code: ScannedSources) -> str:
@@ -144,7 +150,7 @@ def _default_start_command(
     return ("bundle exec sidekiq", "Gemfile") if framework and framework.name == "sidekiq" else None
 
 
-def _sidekiq_workers(outline: ServiceOutline, build: RubyBuild) -> tuple[ProjectProfile, ...]:
+def _sidekiq_workers(outline: DetectedService, build: RubyBuild) -> tuple[ProjectProfile, ...]:
     """Return a Sidekiq worker to run alongside the web server, if the project depends on Sidekiq."""
     start = "bundle exec sidekiq"
     if "sidekiq" not in outline.dependencies or outline.start == start:
@@ -153,12 +159,12 @@ def _sidekiq_workers(outline: ServiceOutline, build: RubyBuild) -> tuple[Project
     worker = replace(
         outline, start=start, framework=FRAMEWORKS[-1], kind="worker", render_dockerfile=lambda port, env: dockerfile
     )
-    return (build_profile(worker, EvidenceCollector()),)
+    return (build_project_profile(worker, EvidenceCollector()),)
 
 
 def detect_ruby_version(files: RepoFiles, root: str, evidence: EvidenceCollector) -> str:
     """Return the Ruby `major.minor` version from the version files, the Gemfile or its lock file."""
-    if requested := find_pinned_version(files, root, "ruby", (".ruby-version",), evidence):
+    if requested := find_pinned_tool_version(files, root, "ruby", (".ruby-version",), evidence):
         return to_major_minor(requested)
     for name, pattern in (
         ("Gemfile", _RUBY_DIRECTIVE),
@@ -168,7 +174,7 @@ def detect_ruby_version(files: RepoFiles, root: str, evidence: EvidenceCollector
         found = pattern.search((files.text(path) or "")[:200_000])
         number = VERSION_NUMBER.search(found[1]) if found else None
         if found and number:
-            evidence.add("version", number[1], path, find_line(files.text(path), found[0].strip()))
+            evidence.add("version", number[1], path, find_line_number(files.text(path), found[0].strip()))
             return to_major_minor(number[1])
     return DEFAULT_VERSION
 

@@ -8,27 +8,27 @@ from typing import Any
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.rust import RustBuild, generate_rust_dockerfile
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.config_file_ports import find_configured_listener
+from iarnet.analysis.ecosystems.config_file_ports import find_listener_in_config_files
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
-    find_line,
-    get_mapping,
-    get_string,
+    find_line_number,
+    get_nested_mapping,
+    get_nested_string,
     get_string_list,
     join_path,
-    line_at,
+    line_number_at,
     list_file_names,
     read_toml,
 )
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
     match_framework,
 )
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
-from iarnet.analysis.ecosystems.tool_versions import find_pinned_version, to_major_minor
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version, to_major_minor
 
 FRAMEWORKS = (
     FrameworkSpec("rocket", ("rocket",), 8000, server_env=(("ROCKET_ADDRESS", "0.0.0.0"), ("ROCKET_PORT", "{port}"))),
@@ -46,7 +46,7 @@ _ENV = re.compile(
     r"\b(?:env::var(?:_os)?|dotenvy?::var|option_env!|var)\(\s{0,20}\"(?P<name>[A-Z][A-Z0-9_]{0,80})\"\s{0,20}\)"
     r"(?:\s{0,20}\.unwrap_or(?:_else)?\(\s{0,20}(?:\|_\|\s{0,9})?\"(?P<default>[^\"\n]{0,200})\")?"
 )
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".rs",),
     _ENV,
     listen=re.compile(
@@ -81,23 +81,25 @@ class RustDetector:
         binaries = _find_binaries(files, root, cargo)
         if not binaries or "tauri" in dependencies:  # Tauri builds desktop apps.
             return (
-                build_library_profile(root, "rust", dependencies, evidence) if get_mapping(cargo, "package") else None
+                build_library_profile(root, "rust", dependencies, evidence)
+                if get_nested_mapping(cargo, "package")
+                else None
             )
         binary = _select_binary(cargo, binaries, start)
         code = scan_sources(files, root, SOURCE_PATTERNS, ("Cargo.toml",))
-        if config_listener := find_configured_listener(
+        if config_listener := find_listener_in_config_files(
             files, root, opens_port=bool(code.facts.listeners or "config" in dependencies)
         ):
             code.facts.listeners.insert(0, config_listener)
         context = _workspace_root(files, root)
         version = _rust_version(files, root, evidence)
         entry = code.texts.get(binary.path)
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "rust",
             manifest,
             _start_command(start, binary),
-            framework=match_framework(FRAMEWORKS, get_mapping(cargo, "dependencies"))
+            framework=match_framework(FRAMEWORKS, get_nested_mapping(cargo, "dependencies"))
             or match_framework(FRAMEWORKS, dependencies),
             file=binary.path if entry else manifest,
             line=_line_of_main(entry),
@@ -119,7 +121,7 @@ class RustDetector:
                 )
             ),
         )
-        return build_profile(outline, evidence)
+        return build_project_profile(outline, evidence)
 
 
 def _dependencies(files: RepoFiles, root: str, cargo: dict[str, Any]) -> dict[str, int | None]:
@@ -128,10 +130,10 @@ def _dependencies(files: RepoFiles, root: str, cargo: dict[str, Any]) -> dict[st
     Database drivers that a feature selects, as in `sqlx`, are included under the database's name.
     """
     workspace_manifest = read_toml(files, join_path(_workspace_root(files, root), "Cargo.toml"))
-    shared = get_mapping(workspace_manifest, "workspace", "dependencies")
-    direct = _merge_workspace_entries(shared, get_mapping(cargo, "dependencies"))
+    shared = get_nested_mapping(workspace_manifest, "workspace", "dependencies")
+    direct = _merge_workspace_entries(shared, get_nested_mapping(cargo, "dependencies"))
     found = dict.fromkeys(_database_features(direct)) | {
-        n: find_line(files.text(join_path(root, "Cargo.toml")), n) for n in direct
+        n: find_line_number(files.text(join_path(root, "Cargo.toml")), n) for n in direct
     }
     visited, pending = {root}, list(_path_dependencies(files, root, direct))
     while pending and len(visited) < MAX_CRATES:
@@ -139,7 +141,7 @@ def _dependencies(files: RepoFiles, root: str, cargo: dict[str, Any]) -> dict[st
         if directory not in visited:
             visited.add(directory)
             transitive = _merge_workspace_entries(
-                shared, get_mapping(read_toml(files, join_path(directory, "Cargo.toml")), "dependencies")
+                shared, get_nested_mapping(read_toml(files, join_path(directory, "Cargo.toml")), "dependencies")
             )
             found = dict.fromkeys([*transitive, *_database_features(transitive)]) | found
             pending += _path_dependencies(files, directory, transitive)
@@ -154,7 +156,7 @@ def _merge_workspace_entries(shared: dict[str, Any], dependencies: dict[str, Any
     found: dict[str, dict[str, Any]] = {}
     for name, details in dependencies.items():
         entry = details if isinstance(details, dict) else {}
-        inherited = get_mapping(shared, name) if entry.get("workspace") else {}
+        inherited = get_nested_mapping(shared, name) if entry.get("workspace") else {}
         path = {"path": f"/{inherited['path']}"} if isinstance(inherited.get("path"), str) else {}
         features = get_string_list(entry.get("features")) + get_string_list(inherited.get("features"))
         found[name] = {**inherited, **path, **entry, "features": features}
@@ -183,7 +185,7 @@ def _find_binaries(files: RepoFiles, root: str, cargo: dict[str, Any]) -> list[_
 
     See https://doc.rust-lang.org/cargo/guide/project-layout.html.
     """
-    package = get_string(cargo, "package", "name")
+    package = get_nested_string(cargo, "package", "name")
     if package is None:
         return []
     declared = cargo.get("bin")
@@ -208,7 +210,11 @@ def _find_binaries(files: RepoFiles, root: str, cargo: dict[str, Any]) -> list[_
 def _select_binary(cargo: dict[str, Any], binaries: list[_Binary], start: str | None) -> _Binary:
     """Return the binary of the declared command, else `default-run`, else the package's namesake, else the first."""
     executable = basename(next(iter(start_commands.split_command(start)), "")) if start else ""
-    for name in (executable, get_string(cargo, "package", "default-run"), get_string(cargo, "package", "name")):
+    for name in (
+        executable,
+        get_nested_string(cargo, "package", "default-run"),
+        get_nested_string(cargo, "package", "name"),
+    ):
         found = next((binary for binary in binaries if binary.name == name), None)
         if found:
             return found
@@ -232,11 +238,11 @@ def _workspace_root(files: RepoFiles, root: str) -> str:
 
 def _rust_version(files: RepoFiles, root: str, evidence: EvidenceCollector) -> str | None:
     path = join_path(root, "rust-toolchain.toml")
-    channel = get_string(read_toml(files, path, strict=True), "toolchain", "channel")
+    channel = get_nested_string(read_toml(files, path, strict=True), "toolchain", "channel")
     if channel and (number := re.match(r"1\.\d+", channel)):
-        evidence.add("version", channel, path, find_line(files.text(path), channel))
+        evidence.add("version", channel, path, find_line_number(files.text(path), channel))
         return number[0]
-    requested = find_pinned_version(files, root, "rust", ("rust-toolchain",), evidence)
+    requested = find_pinned_tool_version(files, root, "rust", ("rust-toolchain",), evidence)
     return to_major_minor(requested) if requested else None
 
 
@@ -252,4 +258,4 @@ def _runtime_files(files: RepoFiles, root: str) -> tuple[str, ...]:
 
 def _line_of_main(text: str | None) -> int | None:
     found = _MAIN.search(text or "")
-    return line_at(text or "", found.start()) if found else None
+    return line_number_at(text or "", found.start()) if found else None

@@ -7,7 +7,7 @@ from iarnet.analysis.dockerfiles import instructions
 from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
-from iarnet.analysis.ecosystems.profile_builder import ServiceOutline, build_profile
+from iarnet.analysis.ecosystems.profile_builder import DetectedService, build_project_profile
 
 _START_SCRIPTS = ("start.sh", "run.sh", "entrypoint.sh", "main.sh", "server.sh")
 _SHEBANG = re.compile(r"#!\s{0,20}\S{0,60}?(?:/|\s)(bash|zsh|dash|ash|sh)\b")
@@ -40,7 +40,7 @@ class ShellScriptDetector:
         shell = found[1] if found else "sh"
         command = start or f"{shell} {script}"
         port = start_commands.parse_port(text)
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "shell",
             path,
@@ -50,7 +50,7 @@ class ShellScriptDetector:
             fixed_port=port,
             render_dockerfile=lambda port, env: _render_dockerfile(shell, command, port),
         )
-        return build_profile(outline, EvidenceCollector())
+        return build_project_profile(outline, EvidenceCollector())
 
 
 _SETUP_LINE = re.compile(

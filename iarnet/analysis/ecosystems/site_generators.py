@@ -15,7 +15,7 @@ from iarnet.analysis.dockerfiles.site_generators import (
     generate_mkdocs_dockerfile,
 )
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.git_usage import build_uses_git
+from iarnet.analysis.ecosystems.git_metadata_usage import build_uses_git
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
 from iarnet.analysis.ecosystems.python.manifests import REQUIREMENT_FILES
 from iarnet.analysis.ecosystems.ruby import detect_ruby_version

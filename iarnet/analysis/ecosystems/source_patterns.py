@@ -6,14 +6,19 @@ from dataclasses import dataclass
 from itertools import islice
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import (
-    CodeFacts,
+from iarnet.analysis.ecosystems.manifests import (
+    find_regex_matches,
+    has_regex_match,
+    line_number_at,
+    list_source_files,
+)
+from iarnet.analysis.ecosystems.scan_results import (
     PortProtocol,
     SocketListener,
+    SourceScanResult,
     may_contain_health_path,
     resolve_listener_ports,
 )
-from iarnet.analysis.ecosystems.manifests import find_matches, has_match, line_at, list_source_files
 
 MAX_SOURCE_CHARS = 300_000
 _MAX_LISTENERS, _MAX_IDENTIFIERS = 20, 6  # per file, per call; each identifier costs a search of the file
@@ -25,7 +30,7 @@ _IDENTIFIER = re.compile(r"[A-Za-z_]\w{0,60}")
 
 
 @dataclass(frozen=True)
-class SourcePatterns:
+class SourceScanPatterns:
     """The regular expressions that scan the source files of one language.
 
     Every quantifier must be bounded, because the patterns run on untrusted text.
@@ -52,7 +57,7 @@ class ScannedSources:
     """The source files of one service and the facts found in them; `texts` is keyed by path, shallowest first."""
 
     texts: dict[str, str]
-    facts: CodeFacts
+    facts: SourceScanResult
     long_running: bool
 
     def find(self, pattern: re.Pattern[str], preferred: Iterable[str] = ()) -> tuple[str, int] | None:
@@ -60,12 +65,12 @@ class ScannedSources:
         for path in [*preferred, *self.texts]:
             found = pattern.search(self.texts.get(path, ""))
             if found:
-                return path, line_at(self.texts[path], found.start())
+                return path, line_number_at(self.texts[path], found.start())
         return None
 
 
 def scan_sources(
-    files: RepoFiles, root: str, patterns: SourcePatterns, manifest_names: Iterable[str]
+    files: RepoFiles, root: str, patterns: SourceScanPatterns, manifest_names: Iterable[str]
 ) -> ScannedSources:
     """Scan the source files below `root`, except tests and subprojects that contain one of `manifest_names`."""
     code = files.memoize(
@@ -75,41 +80,41 @@ def scan_sources(
 
 
 def _scan_files(
-    files: RepoFiles, root: str, patterns: SourcePatterns, manifest_names: Iterable[str]
+    files: RepoFiles, root: str, patterns: SourceScanPatterns, manifest_names: Iterable[str]
 ) -> ScannedSources:
     texts: dict[str, str] = {}
     for path in list_source_files(files, root, patterns.suffixes, manifest_names):
         text = files.text(path)
         if text and len(text) <= MAX_SOURCE_CHARS:
             texts[path] = text
-    facts, long_running = CodeFacts(), False
+    facts, long_running = SourceScanResult(), False
     for path, text in texts.items():
         _scan_file(path, text, patterns, facts)
-        long_running = long_running or bool(patterns.long_running and has_match(patterns.long_running, text))
+        long_running = long_running or bool(patterns.long_running and has_regex_match(patterns.long_running, text))
     resolve_listener_ports(facts)
     return ScannedSources(texts, facts, long_running)
 
 
-def _scan_file(path: str, text: str, patterns: SourcePatterns, facts: CodeFacts) -> None:
+def _scan_file(path: str, text: str, patterns: SourceScanPatterns, facts: SourceScanResult) -> None:
     """Add the facts of one source file to `facts`."""
-    for found in find_matches(patterns.env, text):
+    for found in find_regex_matches(patterns.env, text):
         groups = found.groupdict()
-        facts.record_env(groups["name"], path, line_at(text, found.start()), default=groups.get("default"))
+        facts.record_env(groups["name"], path, line_number_at(text, found.start()), default=groups.get("default"))
     constants: dict[str, tuple[int | None, str | None]] = {}
-    for found in islice(find_matches(patterns.listen, text), _MAX_LISTENERS) if patterns.listen else ():
+    for found in islice(find_regex_matches(patterns.listen, text), _MAX_LISTENERS) if patterns.listen else ():
         listener = _parse_listener(path, text, found, patterns, constants)
         if listener:
             facts.listeners.append(listener)
-    for found in find_matches(patterns.route, text) if patterns.route and may_contain_health_path(text) else ():
-        facts.record_route(found["path"], path, line_at(text, found.start()))
-    facts.serves_html = facts.serves_html or bool(patterns.html and has_match(patterns.html, text))
+    for found in find_regex_matches(patterns.route, text) if patterns.route and may_contain_health_path(text) else ():
+        facts.record_route(found["path"], path, line_number_at(text, found.start()))
+    facts.serves_html = facts.serves_html or bool(patterns.html and has_regex_match(patterns.html, text))
 
 
 def _parse_listener(
     path: str,
     text: str,
     found: re.Match[str],
-    patterns: SourcePatterns,
+    patterns: SourceScanPatterns,
     constants: dict[str, tuple[int | None, str | None]],
 ) -> SocketListener | None:
     """Return the listener for a port given as a number, an environment variable or a constant of the same file."""
@@ -125,16 +130,21 @@ def _parse_listener(
         return None
     host = _HOST.search(argument)
     return SocketListener(
-        path, line_at(text, found.start()), port, env, (host[1] or "127.0.0.1") if host else None, patterns.protocol
+        path,
+        line_number_at(text, found.start()),
+        port,
+        env,
+        (host[1] or "127.0.0.1") if host else None,
+        patterns.protocol,
     )
 
 
-def _resolve_constant(name: str, text: str, patterns: SourcePatterns) -> tuple[int | None, str | None]:
+def _resolve_constant(name: str, text: str, patterns: SourceScanPatterns) -> tuple[int | None, str | None]:
     assigned = re.search(rf"\b{name}\b[^=:\n(]{{0,40}}[:=]{{1,2}}(?!=)[ \t]{{0,20}}([^\n]{{1,200}})", text)
     return _parse_port(assigned[1], patterns) if assigned else (None, None)
 
 
-def _parse_port(text: str, patterns: SourcePatterns) -> tuple[int | None, str | None]:
+def _parse_port(text: str, patterns: SourceScanPatterns) -> tuple[int | None, str | None]:
     variable = patterns.env.search(text)
     address = _ADDRESS.search(text)
     digits = address[2] if address else next(iter(_NUMBER.findall(_OCTETS.sub("", text))), None)

@@ -6,10 +6,10 @@ from posixpath import dirname
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.component_names import is_generic_source_dir
 from iarnet.analysis.dockerfiles.static_site import NGINX_COMMAND, NGINX_PORT, NginxSite, generate_static_dockerfile
-from iarnet.analysis.ecosystems.code_facts import make_ports
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
+from iarnet.analysis.ecosystems.scan_results import make_ports
 from iarnet.analysis.ecosystems.site_generators import detect_site_generator
 from iarnet.models.component import HealthCheck
 
@@ -58,7 +58,7 @@ def _site_profile(
     files: RepoFiles, root: str, framework: str | None, dockerfile: str, file: str, evidence_key: str
 ) -> ProjectProfile:
     evidence, path = EvidenceCollector(), join_path(root, file)
-    line = find_line(files.text(path), evidence_key)
+    line = find_line_number(files.text(path), evidence_key)
     evidence.add("language", "html", path, line)
     evidence.add("ports", NGINX_PORT, path, line, 0.9)
     if framework:

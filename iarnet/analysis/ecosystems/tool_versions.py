@@ -4,13 +4,13 @@ import re
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, get_mapping, join_path, read_toml
+from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_mapping, join_path, read_toml
 
 VERSION_NUMBER = re.compile(r"(?<![\w.])v?(\d{1,4}(?:\.\d{1,4}){0,2})")
 _MISE_FILES = ("mise.toml", ".mise.toml")
 
 
-def find_pinned_version(
+def find_pinned_tool_version(
     files: RepoFiles, root: str, tool: str, version_files: tuple[str, ...], evidence: EvidenceCollector
 ) -> str | None:
     """Return the pinned version number of `tool` (`3.2.1` for `ruby-3.2.1`) and record it as evidence.
@@ -21,7 +21,7 @@ def find_pinned_version(
     for directory in dict.fromkeys((root, ".")):
         for path, text in _version_candidates(files, directory, tool, version_files):
             if found := VERSION_NUMBER.search(text.replace("-", " ").replace("@", " ")):
-                evidence.add("version", found[1], path, find_line(files.text(path), found[1]))
+                evidence.add("version", found[1], path, find_line_number(files.text(path), found[1]))
                 return found[1]
     return None
 
@@ -42,7 +42,7 @@ def _version_candidates(
     line = re.search(rf"^{re.escape(tool)}[ \t]{{1,20}}(\S{{1,40}})", (files.text(path) or "")[:20_000], re.MULTILINE)
     candidates += [(path, line[1])] if line else []
     for path in (join_path(directory, name) for name in _MISE_FILES):
-        entry = get_mapping(read_toml(files, path), "tools").get(tool)
+        entry = get_nested_mapping(read_toml(files, path), "tools").get(tool)
         candidates += (
             [(path, str(entry["version"] if isinstance(entry, dict) and "version" in entry else entry))]
             if entry

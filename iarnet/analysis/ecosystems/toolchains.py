@@ -7,10 +7,10 @@ from dataclasses import replace
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.two_stage import TwoStageBuild, generate_two_stage_dockerfile
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, join_path, list_file_names
-from iarnet.analysis.ecosystems.profile_builder import ServiceOutline, build_profile
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
-from iarnet.analysis.ecosystems.tool_versions import find_pinned_version
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path, list_file_names
+from iarnet.analysis.ecosystems.profile_builder import DetectedService, build_project_profile
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version
 from iarnet.analysis.ecosystems.toolchain_table import TOOLCHAINS, Toolchain
 
 _GETENV = re.compile(
@@ -74,12 +74,14 @@ def _toolchain_profile(
         "path": manifest.removeprefix(join_path(root, "")),
     }
     code = scan_sources(
-        files, root, SourcePatterns(toolchain.suffixes, _GETENV, _LISTEN, long_running=_LONG_RUNNING), ()
+        files, root, SourceScanPatterns(toolchain.suffixes, _GETENV, _LISTEN, long_running=_LONG_RUNNING), ()
     )
     framework = next((f for f in toolchain.frameworks if any(marker in text for marker in f.markers)), None)
     if framework is None:
         code.facts.listeners.clear()
-    find_pinned_version(files, root, toolchain.language, (f".{toolchain.language}-version", ".jdk-version"), evidence)
+    find_pinned_tool_version(
+        files, root, toolchain.language, (f".{toolchain.language}-version", ".jdk-version"), evidence
+    )
     stages = TwoStageBuild(
         toolchain.build_image,
         toolchain.runtime_image,
@@ -89,22 +91,24 @@ def _toolchain_profile(
         tools=toolchain.tools,
         packages=toolchain.packages,
     )
-    outline = ServiceOutline(
+    outline = DetectedService(
         root,
         toolchain.language,
         manifest,
         stages.start,
         framework=framework,
-        line=find_line(text, found[0]) if found else 1,
+        line=find_line_number(text, found[0]) if found else 1,
         confidence=0.7,
         facts=code.facts,
         long_running=code.long_running,
         dependencies={
-            marker: find_line(text, marker) for marker in (framework.markers if framework else ()) if marker in text
+            marker: find_line_number(text, marker)
+            for marker in (framework.markers if framework else ())
+            if marker in text
         },
         render_dockerfile=lambda port, env: generate_two_stage_dockerfile(replace(stages, port=port, env=env)),
     )
-    return build_profile(outline, evidence)
+    return build_project_profile(outline, evidence)
 
 
 def _substitute(step: tuple[str, ...] | str, values: dict[str, str]) -> tuple[str, ...] | str:

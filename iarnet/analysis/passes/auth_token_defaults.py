@@ -2,8 +2,8 @@
 
 import re
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 
 _ALGORITHM = re.compile(r"(?:(?:JWT|TOKEN|ACCESS|AUTH|AUTHJWT|SIGNING)_)*ALGO(?:RITHM)?")
 _LIFETIME = re.compile(
@@ -14,7 +14,7 @@ _UNITS_PER_DAY = {"MS": 86_400_000, "MI": 1_440, "SE": 86_400, "HO": 24, "DA": 1
 """The length of a day in each unit, keyed by the unit's first two letters."""
 
 
-def set_token_defaults(_files: RepoFiles, app: AppDraft) -> None:
+def set_auth_token_defaults(_files: RepoFiles, app: AppDraft) -> None:
     """Default the signing algorithm to HS256, and token lifetimes to one day, or one week for refresh tokens."""
     for draft in app.drafts:
         for name in [name for name in draft.env_reads if not draft.has_env(name) and not _has_default(draft, name)]:

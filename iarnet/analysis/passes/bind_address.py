@@ -3,9 +3,9 @@
 import re
 from posixpath import relpath
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.dockerfiles.patches import patch_source_file
-from iarnet.analysis.draft import AppDraft
 from iarnet.models.analysis import AnalysisWarning
 
 _LOCALHOST_SED = r"127\.0\.0\.1\|localhost"

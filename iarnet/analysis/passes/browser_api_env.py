@@ -4,9 +4,9 @@ The public URL is not known at analysis time, so both components get the localho
 development.
 """
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.dependency_edges import find_env_references, is_browser_env
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.env_examples import read_env_example
 
 

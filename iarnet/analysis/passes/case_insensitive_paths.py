@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from itertools import islice
 from posixpath import dirname, join, normpath, relpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.component import BuildSpec
 
 _COPY_INSTRUCTION = re.compile(r"^COPY (?:--chown=\S+ )?(?![-\[])(\S+) (\S+)$", re.MULTILINE)
@@ -23,7 +23,7 @@ _IMPLICIT_SUFFIXES = ("", *_SCRIPT_SUFFIXES, ".json", *(f"/index{suffix}" for su
 _MAX_LINKS = 300
 
 
-def link_miscased_paths(files: RepoFiles, app: AppDraft) -> None:
+def symlink_case_mismatched_paths(files: RepoFiles, app: AppDraft) -> None:
     """Add a symlink to the generated image for each file that the code references by a miscased path."""
     for draft in app.drafts:
         build = draft.build

@@ -4,9 +4,9 @@ Microservices that each name their own database would collide in a single one: e
 migration tool would find another's history.
 """
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.directory_roles import is_auxiliary_dir
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.service_connections import ENV_EXAMPLE_FILES, SOURCE_SUFFIXES, get_credential_env_names
 from iarnet.models.container import ContainerFile
 

@@ -4,10 +4,10 @@ import re
 import shlex
 from posixpath import basename
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
-from iarnet.analysis.declarations.dockerfile.stages import read_base_image, read_entrypoint_and_cmd
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.declarations.dockerfile.stages import read_base_image_and_env, read_entrypoint_and_cmd
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.models.edge import Edge
@@ -81,7 +81,7 @@ def _wrappable_command(files: RepoFiles, draft: ComponentDraft) -> str:
     if build is None or build.dockerfile is None or draft.facts.get("entrypoint"):
         return ""
     entry, command = read_entrypoint_and_cmd(files, build.dockerfile, build.target)
-    base, _ = read_base_image(files, build.dockerfile, build.target)
+    base, _ = read_base_image_and_env(files, build.dockerfile, build.target)
     if (entry and not _is_passthrough_entrypoint(files, entry)) or any(name in base for name in _SHELL_LESS_IMAGES):
         return ""
     start = _FACTORY.sub(r"'\2'", shlex.join(draft.facts["command"]) if draft.facts.get("command") else command)

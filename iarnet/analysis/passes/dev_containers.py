@@ -3,19 +3,19 @@
 import re
 from posixpath import basename
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import split_image_reference
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.container import ContainerOptions
 
 _IDLE_COMMAND = re.compile(r"(?:\S*sh -l?c )?(?:exec )?(?:tail -[fF] /dev/null|sleep (?:infinity|inf|\d{5,})|cat)")
-_HOST_TOOLS = word_set(
+_HOST_TOOLS = split_into_word_set(
     "autoheal cadvisor diun docker-gc docker-socket-proxy dozzle ofelia ouroboros portainer portainer-ce "
     "portainer-ee watchtower"
 )
 """Tools that exit or see nothing without the Docker socket, which a repository is never given."""
-_DISCOVERY_PROXIES = word_set(
+_DISCOVERY_PROXIES = split_into_word_set(
     "acme-companion caddy-docker-proxy docker-gen letsencrypt-nginx-proxy-companion nginx-proxy "
     "nginx-proxy-letsencrypt"
 )

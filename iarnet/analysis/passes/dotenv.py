@@ -5,9 +5,9 @@ The example lists the project's environment variables, and some programs exit if
 
 from posixpath import dirname, join, normpath, relpath
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
-from iarnet.analysis.draft import AppDraft
 from iarnet.analysis.env_examples import is_usable_env_value, read_env_example
 from iarnet.models.component import EnvVar
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile

@@ -7,10 +7,10 @@ lacks. Others call it at a localhost URL.
 import re
 from posixpath import basename
 
-from iarnet.analysis.address_references import DEV_SERVER_CONFIG, AddressReference, find_url_references
+from iarnet.analysis.address_references import DEV_SERVER_CONFIG, ComponentAddressReference, find_url_references
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.dockerfiles.static_site import add_api_proxy, add_socketio_proxy, add_url_rewrites
-from iarnet.analysis.draft import AppDraft, ComponentDraft
+from iarnet.analysis.dockerfiles.static_site import add_nginx_api_proxy, add_socketio_proxy, add_url_rewrites
 from iarnet.analysis.passes.frontend_api_urls import ApiProxyConfig
 
 _STRIPPED_PREFIX = re.compile(
@@ -27,7 +27,7 @@ def add_api_proxies(files: RepoFiles, app: AppDraft) -> None:
             stripped = _STRIPPED_PREFIX.search((files.text(reference.file) or "")[:50_000])
             stripped_prefix = (stripped[1] or stripped[2]) if stripped else ""
             address = f"http://{reference.target.name}:{reference.target.port}"
-            reference.source.set_dockerfile(add_api_proxy(dockerfile, address, stripped_prefix))
+            reference.source.set_dockerfile(add_nginx_api_proxy(dockerfile, address, stripped_prefix))
     for site in [draft for draft in app.drafts if "api_proxy" in draft.facts]:
         _apply_api_proxy(site, site.facts["api_proxy"])
 
@@ -36,13 +36,13 @@ def _apply_api_proxy(site: ComponentDraft, proxy: ApiProxyConfig) -> None:
     """Configure the image to proxy the API and to rewrite the localhost URLs in the site's code."""
     dockerfile = site.generated_dockerfile
     if "@backend" not in dockerfile:
-        dockerfile = add_api_proxy(dockerfile, f"http://{proxy.server.name}:{proxy.server.port}")
+        dockerfile = add_nginx_api_proxy(dockerfile, f"http://{proxy.server.name}:{proxy.server.port}")
     if proxy.sockets:
         dockerfile = add_socketio_proxy(dockerfile, f"http://{proxy.sockets.name}:{proxy.sockets.port}")
     site.set_dockerfile(add_url_rewrites(dockerfile, proxy.ports, proxy.origins))
 
 
-def _is_dev_proxy_target(reference: AddressReference) -> bool:
+def _is_dev_proxy_target(reference: ComponentAddressReference) -> bool:
     """Return whether a reference is a development proxy's target. Create React App has it in `package.json`."""
     name = basename(reference.file)
     is_proxy_config = (

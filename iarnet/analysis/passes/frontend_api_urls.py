@@ -10,12 +10,12 @@ from posixpath import join
 from urllib.parse import urlsplit
 
 from iarnet.analysis import address_references
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
-from iarnet.analysis.component_names import word_set
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.declarations.interpolation import read_env_file
 from iarnet.analysis.dependency_edges import is_browser_env
 from iarnet.analysis.dockerfiles.static_site import is_static_site
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.generated_secrets import is_placeholder_value
 from iarnet.models.edge import Edge
 
@@ -174,8 +174,8 @@ def _is_api_url_env(name: str) -> bool:
     return is_browser_env(name) and name != "PUBLIC_URL" and parts <= _ALLOWED_WORDS and bool(parts & _ADDRESS_WORDS)
 
 
-_ADDRESS_WORDS = word_set("api backend endpoint origin server socket uri url ws")
-_ALLOWED_WORDS = _ADDRESS_WORDS | word_set(
+_ADDRESS_WORDS = split_into_word_set("api backend endpoint origin server socket uri url ws")
+_ALLOWED_WORDS = _ADDRESS_WORDS | split_into_word_set(
     "app back base client dev end front frontend graphql http io main next ng node public react rest root service "
     "site vite vue web"
 )

@@ -7,15 +7,15 @@ new image would lose it.
 import re
 from posixpath import dirname, relpath
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.draft import AppDraft
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.ecosystems.manifests import join_path
 
-_DATA_DIRS = word_set(
+_DATA_DIRS = split_into_word_set(
     "_data attachments content data galleries local media mediafiles storage upload uploads user userfiles"
 )
-_CONFIG_DIRS = word_set("cfg conf config user")
+_CONFIG_DIRS = split_into_word_set("cfg conf config user")
 """Configuration directories. Frameworks keep theirs in the code and read overrides from the environment."""
 _GITIGNORE = ".gitignore"
 _DIRECTORY_PATTERN = re.compile(r"\*|[^!#*?\[\s][^!*?\[\s]{0,100}(?:/.{0,100})?")

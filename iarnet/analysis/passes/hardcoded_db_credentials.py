@@ -9,12 +9,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from posixpath import relpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.database_credentials import set_database_credentials
 from iarnet.analysis.dockerfiles.patches import patch_source_file
-from iarnet.analysis.draft import AppDraft, ComponentDraft
-from iarnet.analysis.ecosystems.manifests import find_matches, list_source_files
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, list_source_files
 from iarnet.analysis.passes.sql_init_scripts import find_sql_database_name
 from iarnet.analysis.required_services import detect_required_services
 
@@ -150,9 +150,9 @@ def _connection_parts(text: str) -> Iterator[tuple[str, str, int]]:
         (_GO_MYSQL_DSN, ("user", "password", "host", "database")),
         (_DATABASE_URL, ("user", "password", "host", "database")),
     ):
-        for found in find_matches(expression, text):
+        for found in find_regex_matches(expression, text):
             yield from ((p, found[i], found.start(i)) for i, p in enumerate(parts, 1) if found[i] is not None)
-    for found in find_matches(_LIBPQ_STRING, text):
+    for found in find_regex_matches(_LIBPQ_STRING, text):
         yield from (
             (_PARTS[pair[1]], pair[2], found.start(2) + pair.start()) for pair in _LIBPQ_PAIR.finditer(found[2])
         )
@@ -168,7 +168,7 @@ _MAX_HOST_DISTANCE = 300
 
 
 def _assigned_parts(text: str) -> Iterator[tuple[str, str, int]]:
-    for found in find_matches(_ASSIGNMENT, text):
+    for found in find_regex_matches(_ASSIGNMENT, text):
         name = found[1].lower().replace("_", "")
         unprefixed = re.sub(r"^(?:db|mysql|database)(?=.)", "", name)
         part = "database" if unprefixed == "name" != name else _PARTS.get(name) or _PARTS.get(unprefixed)

@@ -2,6 +2,7 @@
 
 from posixpath import basename
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import split_image_reference
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_names import to_component_name
@@ -13,7 +14,6 @@ from iarnet.analysis.declarations.dockerfile.reader import (
     infer_project_directory,
 )
 from iarnet.analysis.directory_roles import has_manifest
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 from iarnet.analysis.project_discovery import ProjectDetector
 from iarnet.models.component import BuildSpec

@@ -6,9 +6,9 @@ container.
 
 import re
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 
 _LOCALHOST = re.compile(
     r"(?P<before>^|://|@|@tcp\()(?:localhost|127\.0\.0\.1|host\.docker\.internal)(?::\d{1,5})?(?=$|[/,)?])"

@@ -5,11 +5,11 @@ from collections import defaultdict
 from posixpath import basename, relpath
 
 from iarnet.analysis import address_references
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.dependency_edges import add_edge_from_match
+from iarnet.analysis.component_names import split_into_word_set
+from iarnet.analysis.dependency_edges import add_edge_from_code_match
 from iarnet.analysis.dockerfiles.patches import patch_source_file
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.node.frameworks import FRAMEWORKS
 from iarnet.analysis.kafka_listeners import find_advertised_kafka_port
 from iarnet.models.component import Port
@@ -20,7 +20,7 @@ _SOURCE_SUFFIXES = (
     ".js", ".mjs", ".cjs", ".ts", ".py", ".go", ".java", ".kt", ".rb", ".php", ".rs", ".cs", ".properties", ".yml",
     ".yaml", ".toml", ".json",
 )  # fmt: skip
-_SKIPPED_DIRS = word_set(
+_SKIPPED_DIRS = split_into_word_set(
     "test tests __tests__ docs examples fixtures e2e mocks static public assets wwwroot .github k8s"
 )
 _SKIPPED_FILES = re.compile(
@@ -54,7 +54,7 @@ def rewrite_localhost_urls(files: RepoFiles, app: AppDraft) -> None:
                     "dependency", f"port {match.groups[0]} belongs to {target.name}", match.path, match.line, 0.8
                 )
                 draft.add_evidence(origin, "localhost_service_urls")
-                add_edge_from_match(app, draft, target, match)
+                add_edge_from_code_match(app, draft, target, match)
         dockerfile = build.dockerfile_inline
         for path, commands in edits.items():
             dockerfile = patch_source_file(

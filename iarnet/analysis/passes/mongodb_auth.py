@@ -4,10 +4,10 @@ Some clients assemble the URL from parts or append the database name, and few of
 needs.
 """
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.backing_services import classify_connection_env
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.database_credentials import set_database_credentials
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.javascript_env_usage import find_connection_url_env, find_mongo_base_url_env
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.analysis.service_connections import SOURCE_SUFFIXES
@@ -21,7 +21,7 @@ _INITIATE_SCRIPT = (
 )
 
 
-def match_mongodb_auth(files: RepoFiles, app: AppDraft) -> None:
+def configure_mongodb_auth(files: RepoFiles, app: AppDraft) -> None:
     """Configure each added MongoDB so that the URLs its clients build can connect.
 
     If a URL has no password, authentication is disabled. With a password but no `authSource`, MongoDB looks up the

@@ -4,10 +4,10 @@ import re
 from posixpath import basename, dirname
 
 from iarnet.analysis.address_references import find_component_by_host
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.analysis.dockerfiles import instructions
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.component import BuildSpec, Port
 
 _MAX_DEPTH = 3

@@ -4,10 +4,10 @@ If the code defaults to localhost, the variable is set explicitly so that a depl
 URL (see `iarnet/planning/public_urls.py`).
 """
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.dockerfiles.patches import add_startup_step
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.component import BROWSER_ENV_PREFIXES
 from iarnet.planning.public_urls import LOCALHOST_URL_PREFIX, PUBLIC_URL_VARIABLE
 

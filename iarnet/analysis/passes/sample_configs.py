@@ -6,8 +6,8 @@ For example: "copy `config.dist.php` to `data/config.php`".
 import re
 from posixpath import basename, normpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.manifests import join_path, list_file_names
 
 _MARKUP = re.compile(r"</?\w{1,10}>|\]\([^()\s]{1,300}\)|[\[`*\"']")

@@ -3,8 +3,8 @@
 import json
 from typing import Any
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 
 _EUREKA_LIBRARIES = ("spring-cloud-starter-netflix-eureka-client", "spring-cloud-starter-netflix-eureka-server")
 _CONFIG_LIBRARIES = ("spring-cloud-starter-config", "spring-cloud-config-server")

@@ -4,10 +4,10 @@ import re
 from collections.abc import Iterator
 from posixpath import basename, dirname
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.directory_roles import is_auxiliary_dir
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile
 

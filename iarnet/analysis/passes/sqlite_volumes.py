@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from posixpath import dirname, join, normpath, relpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, GrepMatch, RepoFiles
 from iarnet.analysis.declarations.dockerfile.stages import find_dockerfile_stage, read_image_workdir
 from iarnet.analysis.directory_roles import is_auxiliary_dir
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.component import BuildSpec, Volume
 from iarnet.models.edge import Edge
 

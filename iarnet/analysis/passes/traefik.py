@@ -11,9 +11,9 @@ from typing import Any
 import yaml
 
 from iarnet.analysis import backing_services
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import EnvVar, Port
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile, ContainerOptions

@@ -4,9 +4,9 @@ The gateway terminates TLS and reports that in a header, which Gunicorn and Uvic
 default. Without it, Django rejects every form submission and other frameworks generate plain HTTP links.
 """
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
-from iarnet.analysis.draft import AppDraft
 
 _TRUSTED_IPS_ENV = "FORWARDED_ALLOW_IPS"
 _FRAMEWORKS = ("django", "fastapi", "starlette")

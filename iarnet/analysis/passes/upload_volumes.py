@@ -6,10 +6,10 @@ PocketBase's data directory is handled the same way.
 import re
 from posixpath import dirname, normpath, relpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
-from iarnet.analysis.component_names import word_set
-from iarnet.analysis.draft import AppDraft, ComponentDraft
-from iarnet.analysis.ecosystems.manifests import find_matches, has_match, join_path, list_source_files
+from iarnet.analysis.component_names import split_into_word_set
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, has_regex_match, join_path, list_source_files
 
 _SOURCE_SUFFIXES = {
     "javascript": (".js", ".mjs", ".cjs", ".ts"),
@@ -35,7 +35,7 @@ _ENV_LOOKUP = re.compile(r"\b(?:get|getattr|getenv|env|str|config)\(|\benviron\[
 _PATH_LITERAL = re.compile(r"(?<![tvrg]\()(?<!\[)[\"']([^\"'\s]{1,100})[\"']")
 """A string literal, unless it is the name of a variable being looked up."""
 _RELATIVE_TO_FILE = re.compile(r"\broot_path\b|\((?:os\.path\.)?dirname\(__file__\)")
-_ASSET_DIRS = word_set("assets css files fonts images img includes js pictures public static")
+_ASSET_DIRS = split_into_word_set("assets css files fonts images img includes js pictures public static")
 """Directories for the site's own assets, which ship with each image."""
 _WORKDIR = re.compile(r"^WORKDIR (\S+)$", re.MULTILINE)
 
@@ -61,18 +61,18 @@ def _upload_directories(files: RepoFiles, draft: ComponentDraft) -> list[str]:
     found = dict(find_rails_storage_dir(files, draft))
     for path in list_source_files(files, draft.root or ".", suffixes, ("package.json", "composer.json")):
         text = files.text(path) or ""
-        if any(literal in text for literal in _UPLOAD_HANDLER_LITERALS) and has_match(_UPLOAD_HANDLER, text):
+        if any(literal in text for literal in _UPLOAD_HANDLER_LITERALS) and has_regex_match(_UPLOAD_HANDLER, text):
             found |= dict.fromkeys(_UPLOADS_PATH.findall(text[:200000]), path)
         if suffixes == _SOURCE_SUFFIXES["python"]:
             configured = [
                 _evaluate_path(setting[1], *_base_directories(files, draft, path))
-                for setting in find_matches(_PYTHON_UPLOAD_SETTING, text)
+                for setting in find_regex_matches(_PYTHON_UPLOAD_SETTING, text)
             ]
             found |= {name: path for name in configured if name}
         if "move_uploaded_file(" in text:
             moved = _PHP_TARGET_DIR.findall(text[:200000])
             found |= {name: path for name in moved if _is_upload_target(files, join_path(draft.root or ".", name))}
-        if laravel and has_match(_LARAVEL_STORE_CALL, text):
+        if laravel and has_regex_match(_LARAVEL_STORE_CALL, text):
             found.setdefault(_LARAVEL_STORAGE, path)
     if draft.facts.get("framework") == "pocketbase":
         found["pb_data"] = "go.mod"

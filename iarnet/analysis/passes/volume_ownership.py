@@ -2,9 +2,9 @@
 
 from shlex import quote
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.dockerfile.stages import DockerfileStage, find_dockerfile_stage
-from iarnet.analysis.draft import AppDraft
 
 
 def chown_generated_image_volumes(_files: RepoFiles, app: AppDraft) -> None:

@@ -1,7 +1,7 @@
 """Sharing of a server's upload and data volumes with its background workers."""
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.component import Volume
 from iarnet.models.edge import Edge
 

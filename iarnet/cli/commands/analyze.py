@@ -14,7 +14,7 @@ from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import NodeUnreachable, NotFound
 from iarnet.models.analysis import Analysis, format_location
-from iarnet.models.quantity import format_millis, format_size
+from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.source import GitSource
 from iarnet.sources.base import SourceTree
 from iarnet.sources.directory_tree import DirectoryTree
@@ -102,7 +102,7 @@ def _is_repository(directory: Path) -> bool:
 
 async def _fetch_and_analyze(session: CliSession, git: GitSource, *, allow_file: bool) -> Analysis:
     # Imported lazily: GitPython is slow to load.
-    from iarnet.sources.git import GitSourceStore, SourceLimits
+    from iarnet.sources.git import GitFetchLimits, GitSourceStore
 
     rules = session.settings.git
     with tempfile.TemporaryDirectory(prefix="iarnet-") as directory:
@@ -111,7 +111,7 @@ async def _fetch_and_analyze(session: CliSession, git: GitSource, *, allow_file:
             allow_file=allow_file or rules.allow_file,
             allow_http=rules.allow_http,
             allow_private_hosts=rules.allow_private_hosts,
-            limits=SourceLimits(rules.max_bytes, rules.max_files, rules.timeout_s),
+            limits=GitFetchLimits(rules.max_bytes, rules.max_files, rules.timeout_s),
             ca_bundle=rules.ca_bundle,
             proxy=rules.proxy or None,
             git=rules.binary,
@@ -122,7 +122,7 @@ async def _fetch_and_analyze(session: CliSession, git: GitSource, *, allow_file:
 
 
 def _run_analyzer(tree: SourceTree) -> Analysis:
-    from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+    from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze as analyze_tree
 
     return analyze_tree(tree, ECOSYSTEMS)
@@ -176,4 +176,6 @@ def _format_dependencies(found: Analysis, name: str) -> str:
 
 
 def _format_resources(component: Any) -> str:
-    return f"{format_millis(component.resources.cpu_millis)} cores, {format_size(component.resources.memory_bytes)}"
+    return (
+        f"{format_milli_units(component.resources.cpu_millis)} cores, {format_size(component.resources.memory_bytes)}"
+    )

@@ -18,7 +18,7 @@ from iarnet.cli.arguments import (
     SubdirOption,
     to_repository_url,
 )
-from iarnet.cli.output import prefix_component, sanitize_text, style_status
+from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
@@ -81,7 +81,7 @@ def list_apps(ctx: typer.Context) -> None:
     rows = [
         (
             a["name"],
-            style_status(a["status"]),
+            colorize_status(a["status"]),
             f"r{a['revision']}",
             _format_last_deployment(a),
             _format_addresses(a),
@@ -123,16 +123,16 @@ def show_status(
         return session.output.print_json(found | {"domains": domains})
     change = _format_last_deployment(found)
     session.output.out.print(
-        Text.assemble((found["name"], "bold"), "  ", style_status(found["status"]), f"  r{found['revision']}  ")
+        Text.assemble((found["name"], "bold"), "  ", colorize_status(found["status"]), f"  r{found['revision']}  ")
         + Text.assemble(*(("last deployment: ", change, "  ") if change else ()))
-        + Text(sanitize_text(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
+        + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
     show_traffic = any(has_recent_traffic(c) for c in found["components"])
     rows = [
         (
             c["name"],
             c["kind"],
-            style_status(c["phase"] if c["state"] == "changing" else c["state"]),
+            colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
             _format_replicas(c),
             c["provider_id"],
             ", ".join(c["addresses"]),
@@ -159,8 +159,8 @@ def show_status(
         session.output.out.print(
             Text.assemble(
                 f"{domain['url']} -> {target}  ",
-                style_status(domain["state"]),
-                f"  {sanitize_text(problem)}" if problem else "",
+                colorize_status(domain["state"]),
+                f"  {replace_control_characters(problem)}" if problem else "",
             )
         )
     for warning in found["warnings"]:
@@ -169,7 +169,7 @@ def show_status(
         )
     failure = (found["deployment"] or {}).get("failure")
     if failure:
-        summary = prefix_component(failure["component"], failure["message"])
+        summary = prefix_with_component_name(failure["component"], failure["message"])
         session.output.print_text(f"last deployment failed: {summary}  [{failure['code']}]", style="red")
         if (omitted := len(failure["log"]) - _STATUS_LOG_LINES) > 0:
             session.output.print_text(
@@ -255,7 +255,7 @@ def _print_revisions(session: CliSession, app: str) -> None:
     rows = [
         (
             f"r{r['number']}",
-            style_status("running" if r["runs"] else "has run" if r["has_run"] else "never ran"),
+            colorize_status("running" if r["runs"] else "has run" if r["has_run"] else "never ran"),
             r["commit"][:12],
             r["created_at"],
             ", ".join(c["name"] for c in r["components"]),
@@ -273,7 +273,7 @@ def _print_deployments(session: CliSession, app: str) -> None:
         (
             d["id"],
             d["cause"],
-            style_status(d["status"]),
+            colorize_status(d["status"]),
             f"r{d['revision']}",
             d["started_at"],
             (d["failure"] or {}).get("message", ""),
@@ -321,7 +321,7 @@ def _format_last_deployment(app: dict[str, Any]) -> Text:
     last = app["deployment"]
     if last is None or last["status"] == "running":
         return Text()
-    return Text.assemble(f"{last['cause']} ", style_status(last["status"]))
+    return Text.assemble(f"{last['cause']} ", colorize_status(last["status"]))
 
 
 def _format_addresses(app: dict[str, Any]) -> str:

@@ -2,9 +2,9 @@
 
 import typer
 
-from iarnet.cli.doctor.result import CheckContext, CheckResult
+from iarnet.cli.doctor.result import DoctorCheckContext, DoctorCheckResult
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
-from iarnet.cli.output import style_status
+from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
 from iarnet.config.settings import LoadedSettings, load_settings
 from iarnet.errors import InvalidConfig
@@ -16,29 +16,29 @@ def run_doctor(ctx: typer.Context) -> None:
     Exits with 1 if a check fails.
     """
     # Imported lazily: the checks load the database, Docker and Temporal libraries.
-    from iarnet.cli.doctor.checks import is_api_reachable, run_checks
+    from iarnet.cli.doctor.checks import is_api_reachable, run_doctor_checks
 
     session = get_session(ctx)
     loaded, config_error = _load_config(session)
     settings = loaded.settings
-    machine = CheckContext(settings, session.environ, running=is_api_reachable(_base_url(loaded)))
+    machine = DoctorCheckContext(settings, session.environ, running=is_api_reachable(_base_url(loaded)))
     found = (
         [config_error]
         if config_error
-        else [CheckResult(name="configuration", state="ok", message=_describe_config_source(loaded))]
+        else [DoctorCheckResult(name="configuration", state="ok", message=_describe_config_source(loaded))]
     )
-    found += run_checks(machine)
+    found += run_doctor_checks(machine)
     failed = [check for check in found if check.state == "fail"]
     if session.output.json:
         session.output.print_json({"ok": not failed, "checks": found})
     else:
         session.output.print_table(
-            ("result", "check", "details"), [(style_status(c.state), c.name, _format_details(c)) for c in found]
+            ("result", "check", "details"), [(colorize_status(c.state), c.name, _format_details(c)) for c in found]
         )
     raise typer.Exit(EXIT_FAILED if failed else EXIT_OK)
 
 
-def _load_config(session: CliSession) -> tuple[LoadedSettings, CheckResult | None]:
+def _load_config(session: CliSession) -> tuple[LoadedSettings, DoctorCheckResult | None]:
     """Load the settings. If they are invalid, return defaults and a failed check, so that other checks can run."""
     try:
         return session.load(), None
@@ -46,7 +46,7 @@ def _load_config(session: CliSession) -> tuple[LoadedSettings, CheckResult | Non
         message = f"{error.message} ({error.where})" if error.where not in error.message else error.message
         environ = {key: value for key, value in session.environ.items() if not key.startswith("IARNET_")}
         defaults = load_settings(None, environ, {}, cwd=session.cwd / "nowhere")
-        return defaults, CheckResult(name="configuration", state="fail", message=message, fix=error.hint)
+        return defaults, DoctorCheckResult(name="configuration", state="fail", message=message, fix=error.hint)
 
 
 def _describe_config_source(loaded: LoadedSettings) -> str:
@@ -60,5 +60,5 @@ def _base_url(loaded: LoadedSettings) -> str:
     return f"{'https' if loaded.settings.tls.enabled else 'http'}://{local}"
 
 
-def _format_details(check: CheckResult) -> str:
+def _format_details(check: DoctorCheckResult) -> str:
     return f"{check.message}\n-> {check.fix}" if check.fix else check.message

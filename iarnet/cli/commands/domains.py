@@ -17,15 +17,14 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.traffic import AppFilterArgument
 from iarnet.cli.exit_codes import EXIT_FAILED
-from iarnet.cli.output import style_status
+from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput, NotFound
 
 _COLUMNS = ("url", "target", "certificate", "state", "expires", "details")
 _CERTIFICATE_TIMEOUT_S, _POLL_INTERVAL_S = 60.0, 0.3
 _UNTRUSTED_CA_NOTE = (
-    "Browsers will show a warning until they trust the internal CA. Export it with `iarnet authority > "
-    "iarnet-ca.pem`."
+    "Browsers will show a warning until they trust the internal CA. Export it with `iarnet ca > iarnet-ca.pem`."
 )
 
 _DomainArgument = Annotated[
@@ -148,7 +147,7 @@ def _row(domain: dict[str, Any]) -> tuple[Any, ...]:
         domain["url"],
         _format_target(domain),
         domain["certificate"],
-        style_status(domain["state"]),
+        colorize_status(domain["state"]),
         (domain["not_after"] or "")[:16].replace("T", " "),
         domain["problem"] or domain["warning"],
     )

@@ -7,7 +7,7 @@ import typer
 from rich.text import Text
 
 from iarnet.cli.arguments import AppArgument, FollowOption, validate_app_name
-from iarnet.cli.output import sanitize_text
+from iarnet.cli.output import replace_control_characters
 from iarnet.cli.session import CliSession, get_session
 
 
@@ -29,7 +29,7 @@ def show_events(
             continue
         subject = "/".join(part for part in (event["app"], event["component"]) if part)
         text = Text.assemble((event["time"], "dim"), "  ", (subject, "bold"), "  ", event["kind"], "  ")
-        session.output.out.print(text + Text(sanitize_text(event["message"])))
+        session.output.out.print(text + Text(replace_control_characters(event["message"])))
 
 
 def _fetch_events(session: CliSession, app: str, after: int, follow: bool) -> Iterator[dict[str, Any]]:

@@ -34,7 +34,7 @@ def exec_command(
         session.output.print_json(result)
         raise typer.Exit(result["exit_code"])
     # Imported lazily: only this path needs the WebSocket library.
-    from iarnet.cli.terminal import attach_terminal
+    from iarnet.cli.exec_terminal import attach_terminal
 
     terminal = sys.stdin.isatty() and sys.stdout.isatty()
     reads = stdin or terminal

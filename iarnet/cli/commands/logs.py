@@ -7,7 +7,7 @@ import typer
 from rich.text import Text
 
 from iarnet.cli.arguments import AppArgument, FollowOption, validate_app_name
-from iarnet.cli.output import sanitize_text
+from iarnet.cli.output import replace_control_characters
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -52,7 +52,9 @@ def _print_lines(session: CliSession, lines: Iterator[tuple[str, dict[str, Any]]
             session.output.print_note(f"{line['instance']}: {line['message']}  [{line['code']}]", style="yellow")
         else:
             color = colors.setdefault(line["instance"], _COLORS[len(colors) % len(_COLORS)])
-            session.output.out.print(Text.assemble((f"{line['component']} | ", color), sanitize_text(line["text"])))
+            session.output.out.print(
+                Text.assemble((f"{line['component']} | ", color), replace_control_characters(line["text"]))
+            )
 
 
 def _print_build_log(session: CliSession, app: str, component: str | None) -> None:

@@ -12,7 +12,7 @@ import typer
 
 from iarnet.cli.arguments import is_app_name, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED, EXIT_OK
-from iarnet.cli.respawn import fork_supervised
+from iarnet.cli.respawn import fork_with_respawn
 from iarnet.cli.session import CliSession, get_session
 from iarnet.config.settings import LoadedSettings, get_config_value, list_config_keys
 from iarnet.config.sources import mask_secrets
@@ -132,7 +132,7 @@ def _run_role(session: CliSession, role: "ProcessRole", flags: dict[str, Any]) -
         from workers.node import main as run_node
 
     if loaded.settings.respawn:
-        fork_supervised()
+        fork_with_respawn()
     run_node(loaded, session.environ, role)
 
 

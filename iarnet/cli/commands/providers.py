@@ -7,10 +7,10 @@ import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
-from iarnet.cli.output import style_status
+from iarnet.cli.output import colorize_status
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
-from iarnet.models.quantity import format_millis, format_size
+from iarnet.models.quantity import format_milli_units, format_size
 
 _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
 
@@ -99,8 +99,8 @@ def remove_provider(ctx: typer.Context, provider: _ProviderArgument, yes: YesOpt
 def _row(state: dict[str, Any]) -> tuple[Any, ...]:
     info, free = state["info"], state["capacity"]["available"]
     host = f"{info['host']}:{info['port']}" if info["port"] else info["host"]
-    capacity = (format_millis(free["cpu_millis"]), format_size(free["memory_bytes"]))
-    return (info["id"], info["type"], style_status(state["status"]), host, *capacity, state["health"]["problem"])
+    capacity = (format_milli_units(free["cpu_millis"]), format_size(free["memory_bytes"]))
+    return (info["id"], info["type"], colorize_status(state["status"]), host, *capacity, state["health"]["problem"])
 
 
 def _format_health(health: dict[str, Any]) -> str:

@@ -7,7 +7,7 @@ from rich.text import Text
 
 from iarnet.cli.arguments import YesOption, confirm_action
 from iarnet.cli.exit_codes import EXIT_FAILED
-from iarnet.cli.output import style_status
+from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
 
 _COLUMNS = ("provider", "kind", "name", "application", "action", "outcome", "reason")
@@ -58,4 +58,4 @@ def _print_reports(session: CliSession, reports: list[dict[str, Any]]) -> None:
 def _row(provider: str, finding: dict[str, Any]) -> tuple[str | Text, ...]:
     reason = finding["problem"] or finding["reason"]
     cells = (finding["kind"], finding["name"], finding["app"], finding["action"])
-    return (provider, *cells, style_status(finding["outcome"]), reason)
+    return (provider, *cells, colorize_status(finding["outcome"]), reason)

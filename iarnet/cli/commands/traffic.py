@@ -16,7 +16,7 @@ from iarnet.cli.arguments import (
     validate_app_name,
 )
 from iarnet.cli.commands.apps import TRAFFIC_COLUMNS, format_traffic, has_recent_traffic
-from iarnet.cli.output import style_status
+from iarnet.cli.output import colorize_status
 from iarnet.cli.session import CliSession, get_session
 from iarnet.errors import InvalidInput
 
@@ -172,8 +172,8 @@ def _endpoint_row(endpoint: dict[str, Any]) -> tuple[Any, ...]:
     return (
         endpoint["instance"],
         f"{endpoint['app']}/{endpoint['component']}",
-        style_status(endpoint["state"]),
-        style_status(endpoint["health"]),
+        colorize_status(endpoint["state"]),
+        colorize_status(endpoint["health"]),
         f"{host}:{ports}" if ports else endpoint["address"],
         endpoint["weight"],
         f"r{endpoint['revision']}" if endpoint["revision"] else "",

@@ -21,7 +21,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.cli.doctor.docker import check_docker
 from iarnet.cli.doctor.ports import check_ports
-from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, CheckContext, CheckResult
+from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import mask_secrets
 from iarnet.errors import PrerequisiteMissing
@@ -31,7 +31,7 @@ from iarnet.models.resources import GIB, MIB
 MIN_GIT_VERSION = (2, 37)
 
 
-def run_checks(machine: CheckContext) -> Iterator[CheckResult]:
+def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Run all checks in order, yielding each result as soon as it is available."""
     yield _check_mode(machine)
     yield _check_python(machine)
@@ -62,41 +62,43 @@ def is_api_reachable(address: str) -> bool:
         return False
 
 
-def _check_mode(machine: CheckContext) -> CheckResult:
-    from workers.process.mode import resolve_mode, uses_local_docker
+def _check_mode(machine: DoctorCheckContext) -> DoctorCheckResult:
+    from workers.process.node_mode import resolve_node_mode, uses_local_docker
 
     try:
-        settings = resolve_mode(machine.settings, machine.environ)
+        settings = resolve_node_mode(machine.settings, machine.environ)
     except PrerequisiteMissing as error:
-        return CheckResult(name="mode", state="fail", message=error.message, fix=error.hint)
+        return DoctorCheckResult(name="mode", state="fail", message=error.message, fix=error.hint)
     if settings.mode == "standalone":
-        return CheckResult(name="mode", state="ok", message="standalone")
+        return DoctorCheckResult(name="mode", state="ok", message="standalone")
     engine = f", with the engine at {settings.docker.host}" if uses_local_docker(settings) else ""
     message = f"in a Kubernetes cluster{engine}; this version has no Kubernetes provider"
     fix = "" if engine else "Add a provider with `iarnet providers add`; nothing can be deployed without one."
-    return CheckResult(name="mode", state="warn" if fix else "ok", message=message, fix=fix)
+    return DoctorCheckResult(name="mode", state="warn" if fix else "ok", message=message, fix=fix)
 
 
-def _check_python(_: CheckContext) -> CheckResult:
+def _check_python(_: DoctorCheckContext) -> DoctorCheckResult:
     # No version check is needed: the package can't be installed on an older Python.
-    return CheckResult(name="python", state="ok", message=f"{sys.version.split()[0]} at {sys.executable}")
+    return DoctorCheckResult(name="python", state="ok", message=f"{sys.version.split()[0]} at {sys.executable}")
 
 
-def _check_git(machine: CheckContext) -> CheckResult:
+def _check_git(machine: DoctorCheckContext) -> DoctorCheckResult:
     program = shutil.which(machine.settings.git.binary, path=machine.environ.get("PATH"))
     if not program:
-        return CheckResult(name="git", state="fail", message="not found", fix="Install Git, or set `git.binary`.")
+        return DoctorCheckResult(
+            name="git", state="fail", message="not found", fix="Install Git, or set `git.binary`."
+        )
     output = _command_output(program, "--version")
     found = re.match(r"git version (\d+)\.(\d+)", output)
     version = (int(found[1]), int(found[2])) if found else (0, 0)
     if version < MIN_GIT_VERSION:
-        return CheckResult(
+        return DoctorCheckResult(
             name="git", state="fail", message=f"{output or program} is too old", fix="Install Git 2.37 or newer."
         )
-    return CheckResult(name="git", state="ok", message=f"{output.removeprefix('git version ')} at {program}")
+    return DoctorCheckResult(name="git", state="ok", message=f"{output.removeprefix('git version ')} at {program}")
 
 
-def _check_temporal(machine: CheckContext) -> CheckResult:
+def _check_temporal(machine: DoctorCheckContext) -> DoctorCheckResult:
     address = machine.settings.temporal.address
     if address:
         return _check_tcp("temporal", parse_address(address), "Start Temporal, or correct `temporal.address`.")
@@ -105,20 +107,22 @@ def _check_temporal(machine: CheckContext) -> CheckResult:
     try:
         program = find_temporal_binary(machine.settings.temporal.binary)
     except PrerequisiteMissing as error:
-        return CheckResult(name="temporal", state="fail", message=error.message, fix=error.hint)
+        return DoctorCheckResult(name="temporal", state="fail", message=error.message, fix=error.hint)
     output = _command_output(program, "--version")
     if not output:
-        return CheckResult(name="temporal", state="fail", message=f"{program} failed to run", fix="Reinstall it.")
-    return CheckResult(name="temporal", state="ok", message=f"{output.splitlines()[0]} at {program}")
+        return DoctorCheckResult(
+            name="temporal", state="fail", message=f"{program} failed to run", fix="Reinstall it."
+        )
+    return DoctorCheckResult(name="temporal", state="ok", message=f"{output.splitlines()[0]} at {program}")
 
 
-def _check_ssh(machine: CheckContext) -> CheckResult:
+def _check_ssh(machine: DoctorCheckContext) -> DoctorCheckResult:
     program = shutil.which("ssh", path=machine.environ.get("PATH"))
     fix = "" if program else "Install the OpenSSH client to reach Docker engines or repositories over SSH."
-    return CheckResult(name="ssh", state="ok" if program else "warn", message=program or "not found", fix=fix)
+    return DoctorCheckResult(name="ssh", state="ok" if program else "warn", message=program or "not found", fix=fix)
 
 
-def _check_envoy(machine: CheckContext) -> Iterator[CheckResult]:
+def _check_envoy(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Check the Envoy binary, if the gateway is enabled."""
     if not machine.settings.gateway.enabled:
         return
@@ -127,16 +131,16 @@ def _check_envoy(machine: CheckContext) -> Iterator[CheckResult]:
     try:
         found = find_envoy_binary(machine.settings.gateway.binary)
     except PrerequisiteMissing as error:
-        yield CheckResult(name="envoy", state="fail", message=error.message, fix=error.hint)
+        yield DoctorCheckResult(name="envoy", state="fail", message=error.message, fix=error.hint)
         return
     output = re.search(r"/(\d+\.\d+\.\d+)", _command_output(found, "--version"))
     if output:
-        yield CheckResult(name="envoy", state="ok", message=f"{output[1]} at {found}")
+        yield DoctorCheckResult(name="envoy", state="ok", message=f"{output[1]} at {found}")
     else:
-        yield CheckResult(name="envoy", state="fail", message=f"{found} failed to run", fix="Reinstall it.")
+        yield DoctorCheckResult(name="envoy", state="fail", message=f"{found} failed to run", fix="Reinstall it.")
 
 
-def _check_analyzer(machine: CheckContext) -> Iterator[CheckResult]:
+def _check_analyzer(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Check the external analyzer, if configured. It only warns, because the built-in one is the fallback."""
     if address := machine.settings.analysis.address:
         fix = "Start the analyzer, or correct `analysis.address`. Until then, the built-in analyzer is used."
@@ -144,52 +148,52 @@ def _check_analyzer(machine: CheckContext) -> Iterator[CheckResult]:
         yield check if check.state == "ok" else check.model_copy(update={"state": "warn"})
 
 
-def _check_disk(machine: CheckContext) -> CheckResult:
+def _check_disk(machine: DoctorCheckContext) -> DoctorCheckResult:
     directory = _nearest_existing_path(machine.settings.data_dir)
     free = shutil.disk_usage(directory).free
     message = f"{format_size(free)} free at {directory}"
     if free < GIB:
-        return CheckResult(
+        return DoctorCheckResult(
             name="disk", state="fail", message=message, fix="Free disk space, or move `data_dir` to a larger disk."
         )
     if free < 5 * GIB:
-        return CheckResult(
+        return DoctorCheckResult(
             name="disk",
             state="warn",
             message=message,
             fix="Free disk space; images and builds soon need more than 5Gi.",
         )
-    return CheckResult(name="disk", state="ok", message=message)
+    return DoctorCheckResult(name="disk", state="ok", message=message)
 
 
-def _check_memory(machine: CheckContext) -> CheckResult:
+def _check_memory(machine: DoctorCheckContext) -> DoctorCheckResult:
     memory = psutil.virtual_memory()
     message = f"{format_size(memory.available)} of {format_size(memory.total)} available"
     if memory.available < machine.settings.system_reserve.memory_bytes + 256 * MIB:
         fix = "Stop other programs, or lower `system_reserve.memory`; otherwise nothing can be placed here."
-        return CheckResult(name="memory", state="warn", message=message, fix=fix)
-    return CheckResult(name="memory", state="ok", message=message)
+        return DoctorCheckResult(name="memory", state="warn", message=message, fix=fix)
+    return DoctorCheckResult(name="memory", state="ok", message=message)
 
 
-def _check_data_dir(machine: CheckContext) -> Iterator[CheckResult]:
+def _check_data_dir(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     directory = machine.settings.data_dir
     existing = _nearest_existing_path(directory)
     if not os.access(existing, os.W_OK | os.X_OK):
         message = f"{existing} is not writable"
-        yield CheckResult(
+        yield DoctorCheckResult(
             name="data directory", state="fail", message=message, fix="Change its owner, or set `data_dir`."
         )
     else:
         suffix = "" if existing == directory else " (will be created)"
-        yield CheckResult(name="data directory", state="ok", message=f"{directory}{suffix}")
+        yield DoctorCheckResult(name="data directory", state="ok", message=f"{directory}{suffix}")
     for file in (machine.settings.token_file, machine.settings.secrets.key_file):
         if file.exists() and file.stat().st_mode & 0o077:
-            yield CheckResult(
+            yield DoctorCheckResult(
                 name=file.name, state="fail", message=f"{file} is readable by other users", fix=f"chmod 600 {file}"
             )
 
 
-def _check_database(machine: CheckContext) -> CheckResult:
+def _check_database(machine: DoctorCheckContext) -> DoctorCheckResult:
     url = machine.settings.database_url
     if url.startswith("sqlite"):
         return _check_sqlite(Path(make_url(url).database or ""))
@@ -198,22 +202,22 @@ def _check_database(machine: CheckContext) -> CheckResult:
         asyncio.run(asyncio.wait_for(_select_one(url), CHECK_TIMEOUT_S))
     except (OSError, SQLAlchemyError, TimeoutError) as error:
         reasons = str(getattr(error, "orig", None) or error).splitlines()[:1] or [type(error).__name__]
-        return CheckResult(
+        return DoctorCheckResult(
             name="database", state="fail", message=f"{safe_url} is unreachable: {mask_secrets(reasons[0])}", fix=fix
         )
-    return CheckResult(name="database", state="ok", message=safe_url)
+    return DoctorCheckResult(name="database", state="ok", message=safe_url)
 
 
-def _check_sqlite(file: Path) -> CheckResult:
+def _check_sqlite(file: Path) -> DoctorCheckResult:
     if not file.exists():
-        return CheckResult(name="database", state="ok", message=f"{file} (will be created)")
+        return DoctorCheckResult(name="database", state="ok", message=f"{file} (will be created)")
     try:
         with closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True, timeout=CHECK_TIMEOUT_S)) as database:
             database.execute("select count(*) from sqlite_master").fetchone()
     except sqlite3.Error as error:
         fix = "Restore a backup, or set `database_url` to another file."
-        return CheckResult(name="database", state="fail", message=f"{file}: {error}", fix=fix)
-    return CheckResult(name="database", state="ok", message=str(file))
+        return DoctorCheckResult(name="database", state="fail", message=f"{file}: {error}", fix=fix)
+    return DoctorCheckResult(name="database", state="ok", message=str(file))
 
 
 async def _select_one(url: str) -> None:
@@ -227,15 +231,15 @@ async def _select_one(url: str) -> None:
         await engine.dispose()
 
 
-def _check_exposure(machine: CheckContext) -> CheckResult:
+def _check_exposure(machine: DoctorCheckContext) -> DoctorCheckResult:
     address = machine.settings.api_address
     local = address.host in ("127.0.0.1", "::1", "localhost")
     if local or machine.settings.tls.enabled:
-        return CheckResult(
+        return DoctorCheckResult(
             name="exposure", state="ok", message=f"API listens on {address}" + (" (loopback only)" if local else "")
         )
     message = f"API listens on {address} without TLS; the token can be intercepted"
-    return CheckResult(
+    return DoctorCheckResult(
         name="exposure",
         state="warn",
         message=message,
@@ -243,14 +247,14 @@ def _check_exposure(machine: CheckContext) -> CheckResult:
     )
 
 
-def _check_tcp(name: str, address: Any, fix: str) -> CheckResult:
+def _check_tcp(name: str, address: Any, fix: str) -> DoctorCheckResult:
     try:
         socket.create_connection(address, timeout=CHECK_TIMEOUT_S).close()
     except OSError as error:
-        return CheckResult(
+        return DoctorCheckResult(
             name=name, state="fail", message=f"{address} is unreachable: {error.strerror or error}", fix=fix
         )
-    return CheckResult(name=name, state="ok", message=f"{address} is reachable")
+    return DoctorCheckResult(name=name, state="ok", message=f"{address} is reachable")
 
 
 def _nearest_existing_path(path: Path) -> Path:

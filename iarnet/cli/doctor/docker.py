@@ -14,17 +14,17 @@ from urllib.parse import urlsplit
 import httpx
 
 from iarnet.cli.doctor.firewall import check_firewall
-from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, CheckContext, CheckResult
+from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.errors import PrerequisiteMissing
-from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 
 MIN_API_VERSION = (1, 41)
 
 
-def check_docker(machine: CheckContext) -> Iterator[CheckResult]:
+def check_docker(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Check the Docker engine, its networks, the firewall and the clock, or report why no engine responds."""
     if not _uses_docker(machine):
-        yield CheckResult(name="docker", state="ok", message="not used in this configuration")
+        yield DoctorCheckResult(name="docker", state="ok", message="not used in this configuration")
         return
     errors = []
     for address in _addresses(machine):
@@ -37,16 +37,16 @@ def check_docker(machine: CheckContext) -> Iterator[CheckResult]:
     yield _report_unreachable(errors)
 
 
-def _uses_docker(machine: CheckContext) -> bool:
-    from workers.process.mode import resolve_mode, uses_local_docker
+def _uses_docker(machine: DoctorCheckContext) -> bool:
+    from workers.process.node_mode import resolve_node_mode, uses_local_docker
 
     try:
-        return uses_local_docker(resolve_mode(machine.settings, machine.environ))
+        return uses_local_docker(resolve_node_mode(machine.settings, machine.environ))
     except PrerequisiteMissing:  # an unsupported mode
         return False
 
 
-def _addresses(machine: CheckContext) -> list[str]:
+def _addresses(machine: DoctorCheckContext) -> list[str]:
     """Return the configured engine address, or the default sockets."""
     from iarnet.providers.registry import default_docker_sockets
 
@@ -68,25 +68,27 @@ def _connect(address: str) -> httpx.Client:
     raise ValueError(f"doctor can't check {parts.scheme}:// engines")
 
 
-def _check_engine(machine: CheckContext, engine: httpx.Client, address: str) -> Iterator[CheckResult]:
+def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: str) -> Iterator[DoctorCheckResult]:
     version = engine.get("/version").raise_for_status().json()
     api = tuple(int(part) for part in version["ApiVersion"].split("."))
     if api < MIN_API_VERSION:
         message = f"{version['Version']} at {address} is too old"
-        yield CheckResult(name="docker", state="fail", message=message, fix="Install Docker Engine 20.10 or newer.")
+        yield DoctorCheckResult(
+            name="docker", state="fail", message=message, fix="Install Docker Engine 20.10 or newer."
+        )
         return
     info = engine.get("/info").raise_for_status().json()
     missing = [w for w in info.get("Warnings") or () if "limit" in w]
     message = f"{version['Version']} at {address}"
     if missing:
-        yield CheckResult(
+        yield DoctorCheckResult(
             name="docker",
             state="warn",
             message=f"{message}: {missing[0]}",
             fix="Enable the cgroup controller in the kernel.",
         )
     else:
-        yield CheckResult(name="docker", state="ok", message=message)
+        yield DoctorCheckResult(name="docker", state="ok", message=message)
     networks = engine.get("/networks").raise_for_status().json()
     network_check = _check_network_pool(machine, networks)
     yield network_check
@@ -95,17 +97,17 @@ def _check_engine(machine: CheckContext, engine: httpx.Client, address: str) -> 
     yield _check_clock(machine, info)
 
 
-def _report_unreachable(errors: Sequence[tuple[str, Exception]]) -> CheckResult:
+def _report_unreachable(errors: Sequence[tuple[str, Exception]]) -> DoctorCheckResult:
     denied = [address for address, error in errors if isinstance(error, PermissionError)]
     if denied:
         fix = "Add your user to the group `docker` (`sudo usermod -aG docker $USER`) and log in again."
-        return CheckResult(name="docker", state="fail", message=f"permission denied for {denied[0]}", fix=fix)
+        return DoctorCheckResult(name="docker", state="fail", message=f"permission denied for {denied[0]}", fix=fix)
     message = "; ".join(f"{address}: {error}" for address, error in errors)
     fix = "Start Docker (`sudo systemctl start docker`), or set `docker.host`. Use `none` to run without Docker."
-    return CheckResult(name="docker", state="fail", message=f"no engine is reachable ({message})", fix=fix)
+    return DoctorCheckResult(name="docker", state="fail", message=f"no engine is reachable ({message})", fix=fix)
 
 
-def _check_network_pool(machine: CheckContext, networks: list[dict[str, Any]]) -> CheckResult:
+def _check_network_pool(machine: DoctorCheckContext, networks: list[dict[str, Any]]) -> DoctorCheckResult:
     pool = IPv4Network(machine.settings.docker.network_pool)
     configs = [c for n in networks for c in (n.get("IPAM") or {}).get("Config") or ()]
     subnets = {c["Subnet"] for c in configs if "." in c.get("Subnet", "")}
@@ -114,26 +116,26 @@ def _check_network_pool(machine: CheckContext, networks: list[dict[str, Any]]) -
     foreign = [(name, net) for name, net in host_networks if net.overlaps(pool) and net not in taken]
     if names := [f"{name} ({net})" for name, net in foreign if net.supernet_of(pool)]:
         message = f"{pool} is inside the network of {', '.join(names)}"
-        return CheckResult(
+        return DoctorCheckResult(
             name="networks", state="fail", message=message, fix="Set `docker.network_pool` to an unused range."
         )
     used = sum(net.num_addresses for net in {*taken, *(net for _, net in foreign)})
     free = max(0, 100 - 100 * used // pool.num_addresses)
     message = f"{pool}: {len(taken)} Docker networks, {free}% free"
     fix = "" if free > 10 else "Set a larger `docker.network_pool`."
-    return CheckResult(name="networks", state="warn" if fix else "ok", message=message, fix=fix)
+    return DoctorCheckResult(name="networks", state="warn" if fix else "ok", message=message, fix=fix)
 
 
-def _check_clock(machine: CheckContext, info: dict[str, Any]) -> CheckResult:
+def _check_clock(machine: DoctorCheckContext, info: dict[str, Any]) -> DoctorCheckResult:
     text = re.sub(r"(\.\d{6})\d*", r"\1", str(info["SystemTime"]).replace("Z", "+00:00"))
     skew = abs(datetime.fromisoformat(text).timestamp() - machine.now())
     local_time = datetime.fromtimestamp(machine.now(), UTC)
     if skew <= 5:
-        return CheckResult(
+        return DoctorCheckResult(
             name="clock", state="ok", message=f"{local_time:%Y-%m-%d %H:%M:%S} UTC, in sync with the engine"
         )
     message = f"clock skew of {skew:.0f} s from the engine"
-    return CheckResult(
+    return DoctorCheckResult(
         name="clock",
         state="warn",
         message=message,

@@ -12,9 +12,9 @@ from typing import Any
 import httpx
 import psutil
 
-from iarnet.cli.doctor.result import CheckResult
+from iarnet.cli.doctor.result import DoctorCheckResult
 from iarnet.errors import InsufficientCapacity
-from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 
 PROBE_LABEL = "iarnet.doctor"
 
@@ -28,7 +28,7 @@ _PROBE_SCRIPT = (
 )
 
 
-def check_firewall(engine: httpx.Client, pool: str, networks: Iterable[dict[str, Any]]) -> CheckResult:
+def check_firewall(engine: httpx.Client, pool: str, networks: Iterable[dict[str, Any]]) -> DoctorCheckResult:
     """Test container-to-host connectivity with a temporary network and container.
 
     If no local image can run the probe, fall back to reading the firewall's configuration.
@@ -38,27 +38,27 @@ def check_firewall(engine: httpx.Client, pool: str, networks: Iterable[dict[str,
         with _temporary_network(engine, pool, networks) as (network, address):
             if address not in {str(interface.ip) for _, interface in list_ipv4_interfaces()}:
                 message = "the engine's networks are not on this host; components connect to each other directly"
-                return CheckResult(name="firewall", state="ok", message=message)
+                return DoctorCheckResult(name="firewall", state="ok", message=message)
             return _to_result(_probe(engine, network, address), pool)
     except (httpx.HTTPError, OSError, InsufficientCapacity) as error:
         message = f"can't test container-to-host connectivity: {_error_message(error)}"
-        return CheckResult(
+        return DoctorCheckResult(
             name="firewall", state="warn", message=message, fix="See the `networks` check, or try again."
         )
 
 
-def _to_result(connected: bool | None, pool: str) -> CheckResult:
+def _to_result(connected: bool | None, pool: str) -> DoctorCheckResult:
     if connected:
-        return CheckResult(name="firewall", state="ok", message="containers can reach the host")
+        return DoctorCheckResult(name="firewall", state="ok", message="containers can reach the host")
     if connected is False:
         message = f"containers can't reach the host: a firewall blocks traffic from {pool}"
-        return CheckResult(name="firewall", state="fail", message=message, fix=_suggest_rule(pool))
+        return DoctorCheckResult(name="firewall", state="fail", message=message, fix=_suggest_rule(pool))
     message = "container-to-host connectivity not tested: no local image has nc or bash (pull busybox)"
     if _is_ufw_enabled():
-        return CheckResult(
+        return DoctorCheckResult(
             name="firewall", state="warn", message=f"{message}; ufw is enabled", fix=_suggest_rule(pool)
         )
-    return CheckResult(name="firewall", state="ok", message=message)
+    return DoctorCheckResult(name="firewall", state="ok", message=message)
 
 
 def _suggest_rule(pool: str) -> str:

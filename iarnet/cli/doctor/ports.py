@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 import psutil
 
-from iarnet.cli.doctor.result import CheckContext, CheckResult, CheckState
+from iarnet.cli.doctor.result import CheckState, DoctorCheckContext, DoctorCheckResult
 
 
 @dataclass(frozen=True)
@@ -24,13 +24,13 @@ class _Port:
     consequence: str = ""
 
 
-def check_ports(machine: CheckContext) -> Iterator[CheckResult]:
+def check_ports(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Check the API, gRPC, Temporal and gateway ports."""
     for port in _required_ports(machine):
         yield _check_port(machine, port)
 
 
-def _required_ports(machine: CheckContext) -> Iterator[_Port]:
+def _required_ports(machine: DoctorCheckContext) -> Iterator[_Port]:
     settings = machine.settings
     yield _Port("API port", settings.api_address.host, settings.api_address.port, "listen_addr", "fail")
     if grpc := settings.peer_address:
@@ -51,20 +51,20 @@ def _required_ports(machine: CheckContext) -> Iterator[_Port]:
         yield _Port("gateway HTTPS port", host, gateway.https_port, "gateway.https_port", "warn", gateway_note)
 
 
-def _check_port(machine: CheckContext, port: _Port) -> CheckResult:
+def _check_port(machine: DoctorCheckContext, port: _Port) -> DoctorCheckResult:
     address = f"{port.host}:{port.number}"
     if port.number == 0:
-        return CheckResult(name=port.name, state="ok", message="assigned automatically")
+        return DoctorCheckResult(name=port.name, state="ok", message="assigned automatically")
     with closing(socket.socket(socket.AF_INET6 if ":" in port.host else socket.AF_INET)) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind((port.host, port.number))
         except OSError as error:
             return _report_own_listener(machine, port, error) or _report_bind_error(port, error)
-    return CheckResult(name=port.name, state="ok", message=f"{address} is free")
+    return DoctorCheckResult(name=port.name, state="ok", message=f"{address} is free")
 
 
-def _report_own_listener(machine: CheckContext, port: _Port, error: OSError) -> CheckResult | None:
+def _report_own_listener(machine: DoctorCheckContext, port: _Port, error: OSError) -> DoctorCheckResult | None:
     """Return a passing result if this node holds the port, or its gateway, which outlives the node."""
     if error.errno != errno.EADDRINUSE:
         return None
@@ -72,11 +72,11 @@ def _report_own_listener(machine: CheckContext, port: _Port, error: OSError) -> 
     holder = _find_listener(port.number)
     if holder.pid == _gateway_pid(machine) if of_gateway and holder else machine.running and not of_gateway:
         by = "the gateway" if of_gateway else "the running node"
-        return CheckResult(name=port.name, state="ok", message=f"{port.host}:{port.number} is in use by {by}")
+        return DoctorCheckResult(name=port.name, state="ok", message=f"{port.host}:{port.number} is in use by {by}")
     return None
 
 
-def _report_bind_error(port: _Port, error: OSError) -> CheckResult:
+def _report_bind_error(port: _Port, error: OSError) -> DoctorCheckResult:
     message = f"can't bind {port.host}:{port.number}: {error.strerror or error}"
     action = "Free the port"
     if error.errno == errno.EADDRINUSE and (holder := _find_listener(port.number)):
@@ -85,7 +85,7 @@ def _report_bind_error(port: _Port, error: OSError) -> CheckResult:
     elif error.errno == errno.EACCES:
         action = f"Allow unprivileged binding (`sudo sysctl net.ipv4.ip_unprivileged_port_start={port.number}`)"
     fix = f"{port.consequence}{action}, or set `{port.key}` to another port."
-    return CheckResult(name=port.name, state=port.state, message=message, fix=fix)
+    return DoctorCheckResult(name=port.name, state=port.state, message=message, fix=fix)
 
 
 def _find_listener(port: int) -> psutil.Process | None:
@@ -103,7 +103,7 @@ def _describe_process(process: psutil.Process) -> str:
     return f"process {process.pid}"
 
 
-def _gateway_pid(machine: CheckContext) -> int | None:
+def _gateway_pid(machine: DoctorCheckContext) -> int | None:
     try:
         return int(json.loads((machine.settings.data_dir / "gateway" / "process.json").read_text())["pid"])
     except (OSError, ValueError, KeyError, TypeError):

@@ -12,7 +12,7 @@ CheckState = Literal["ok", "warn", "fail"]
 CHECK_TIMEOUT_S = 5.0
 
 
-class CheckResult(Value):
+class DoctorCheckResult(Value):
     """Result of one check. `fix` says what to do if `state` is not `ok`."""
 
     name: str
@@ -22,7 +22,7 @@ class CheckResult(Value):
 
 
 @dataclass(frozen=True)
-class CheckContext:
+class DoctorCheckContext:
     """Input of the checks. `running` is true if a node responds at the configured address and so holds its ports."""
 
     settings: Settings

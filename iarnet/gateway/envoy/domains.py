@@ -17,8 +17,8 @@ from iarnet.gateway.envoy.config.ingress_listeners import (
     build_https_ingress,
 )
 from iarnet.gateway.envoy.config.resources import CLUSTER_TYPE, ENDPOINTS_TYPE, ROUTES_TYPE, XdsResources
-from iarnet.gateway.envoy.config.virtual_hosts import AppResources, IngressConfig, VirtualHostBuilder
-from iarnet.gateway.envoy.rejections import IngressRejections
+from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
+from iarnet.gateway.envoy.config_rejections import IngressRejectionReporter
 from iarnet.gateway.envoy.vhost_bisect import apply_valid_virtual_hosts, list_virtual_hosts
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.models.domains import Certificate, Domain
@@ -28,7 +28,7 @@ from iarnet.store.base import DomainRepository
 log = structlog.get_logger()
 
 
-class DomainSync:
+class IngressDomainSync:
     """Keeps Envoy's ingress listeners in sync with the store.
 
     All app updates pass through this class, so that a domain never routes to a cluster that has been removed.
@@ -53,13 +53,13 @@ class DomainSync:
         self._ads = ads
         self._ingress = ingress
         self._is_local = is_local
-        self._apps: dict[str, AppResources] = {}
+        self._apps: dict[str, AppXdsResources] = {}
         self._key_pairs: dict[str, TlsKeyPair] = {}
         self._stored_key_names: dict[str, str] = {}
         self._applied_key_names: dict[str, str] = {}
         self._certificate_errors: dict[str, str] = {}
         self._desired: dict[str, XdsResources] = {}
-        self._rejections = IngressRejections(ads, ingress)
+        self._rejections = IngressRejectionReporter(ads, ingress)
         self._lock = asyncio.Lock()
 
     async def apps_with_domains(self) -> set[str]:
@@ -70,7 +70,7 @@ class DomainSync:
         """Return whether an app has a domain."""
         return bool(await self._domains.list(app))
 
-    def preload_app(self, app: str, app_resources: AppResources, *, has_domains: bool) -> None:
+    def preload_app(self, app: str, app_resources: AppXdsResources, *, has_domains: bool) -> None:
         """Register an app's resources before the xDS server starts."""
         self._ads.put(app, app_resources.resources)
         if has_domains:
@@ -83,7 +83,7 @@ class DomainSync:
         self._applied_key_names = self._stored_key_names
 
     async def apply_app(
-        self, app: str, app_resources: AppResources, *, has_domains: bool, within_s: float
+        self, app: str, app_resources: AppXdsResources, *, has_domains: bool, within_s: float
     ) -> GatewayRefused | None:
         """Apply an app's resources and update the domains that route to it.
 
@@ -96,7 +96,7 @@ class DomainSync:
             GatewayRefused: Envoy rejected the app's own resources.
             GatewayUnavailable: Envoy did not respond in time.
         """
-        before, rejection = self._apps.get(app, AppResources((), {})), None
+        before, rejection = self._apps.get(app, AppXdsResources((), {})), None
         if has_domains or app in self._apps:
             await self._put_and_wait(app, _with_old_clusters(before.resources, app_resources.resources), within_s)
             self._apps[app] = app_resources
@@ -213,7 +213,7 @@ class DomainSync:
             )
 
 
-def _affects_domains(old: AppResources, new: AppResources) -> bool:
+def _affects_domains(old: AppXdsResources, new: AppXdsResources) -> bool:
     """Return whether the services or routes changed. Endpoint changes don't affect domains."""
     return old.services != new.services or old.resources.get(ROUTES_TYPE) != new.resources.get(ROUTES_TYPE)
 

@@ -10,14 +10,14 @@ import structlog
 from iarnet.errors import GatewayRefused, GatewayUnavailable
 from iarnet.gateway.envoy.config.listeners import listener_addresses
 from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, XdsResources, build_xds_resources
-from iarnet.gateway.envoy.config.virtual_hosts import AppResources
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.endpoint_waits import EndpointWaiter
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient, HealthCheckTarget
 from iarnet.gateway.envoy.stats.circuit_breakers import breaker_stats_regex, parse_circuit_breakers
 from iarnet.gateway.envoy.stats.health_events import HealthEventReader
 from iarnet.gateway.envoy.stats.sampler import TrafficSampler
-from iarnet.gateway.envoy.sync_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, GatewaySyncState
+from iarnet.gateway.envoy.traffic_config_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, TrafficConfigState
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
@@ -41,7 +41,7 @@ class EnvoyGateway:
         provider_id: str,
         ads: AdsServer,
         admin: EnvoyAdminClient,
-        domains: DomainSync,
+        domains: IngressDomainSync,
         *,
         health_log: Path | None,
         access_log: Path | None = None,
@@ -58,7 +58,7 @@ class EnvoyGateway:
         self._access_log = access_log
         self._sampler = TrafficSampler(admin, partial(store.list_services, provider_id=provider_id))
         self._publish_address = publish_address
-        self._state = GatewaySyncState(store, provider_id, domains)
+        self._state = TrafficConfigState(store, provider_id, domains)
         self._locks: dict[str, asyncio.Lock] = {}
         self._version = 0
 
@@ -94,7 +94,7 @@ class EnvoyGateway:
                 await self._restore(app, before)
                 raise
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         """Add the instance's endpoint, wait for Envoy's health check, and remove the held endpoints it replaces."""
         if instance.provider_id != self._provider_id or not instance.address:
             return
@@ -111,7 +111,7 @@ class EnvoyGateway:
         if all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
             await self._remove_held([e for e in before.values() if e.state == "held"])
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         """Mark an active endpoint as suspended. Draining and held endpoints already receive no new requests."""
         if (app := await self._app_of(instance)) is None:
             return
@@ -122,7 +122,7 @@ class EnvoyGateway:
                 await self._store.set_endpoint_state(instance, "suspended")
                 await self._apply(app, config.with_endpoint(endpoint.model_copy(update={"state": "suspended"})))
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Mark the endpoint as draining or held and wait until it is idle. Remove it unless it is held."""
         if (app := await self._app_of(instance)) is None:
             return
@@ -300,8 +300,8 @@ class EnvoyGateway:
 
     def _app_resources(
         self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None
-    ) -> AppResources:
-        return AppResources(config.services, self._xds_resources(config, routing_endpoints))
+    ) -> AppXdsResources:
+        return AppXdsResources(config.services, self._xds_resources(config, routing_endpoints))
 
     def _xds_resources(
         self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None

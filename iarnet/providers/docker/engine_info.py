@@ -11,13 +11,13 @@ from typing import Any
 import docker
 import docker.errors
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.connection import MIN_API_VERSION
 from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import IarnetError
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth
 from iarnet.providers.docker.gateway_container import GatewayImage
-from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.network import ipam_gateway_address
 
 _TIMEOUT_S = 10.0
@@ -28,8 +28,8 @@ _UNPRIVILEGED = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
 
 
-async def check_engine(
-    engine: EngineClient, *, gateway: bool, gateway_image: GatewayImage | None = None
+async def check_engine_health(
+    engine: DockerEngineClient, *, gateway: bool, gateway_image: GatewayImage | None = None
 ) -> tuple[ProviderHealth, dict[str, Any]]:
     """Return the engine's health and the `ProviderInfo` fields detected from it. Never raises.
 

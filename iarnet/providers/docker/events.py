@@ -3,13 +3,13 @@
 from collections.abc import AsyncIterator
 from typing import Any, Literal
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import ProviderUnavailable
 from iarnet.models.instance import Instance, InstanceState
 from iarnet.models.provider import ProviderEvent
+from iarnet.providers.docker.container_spec import OWNER_LABEL, instance_from_container, instance_from_labels
 from iarnet.providers.docker.inventory import is_instance_container
 from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.spec import OWNER_LABEL, instance_from_labels, parse_instance
 
 _EventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
@@ -23,7 +23,7 @@ _KINDS: dict[str, tuple[_EventKind, InstanceState]] = {
 }
 
 
-async def stream_events(engine: EngineClient, provider_id: str, owner: str) -> AsyncIterator[ProviderEvent]:
+async def stream_events(engine: DockerEngineClient, provider_id: str, owner: str) -> AsyncIterator[ProviderEvent]:
     """Stream the lifecycle events of the owner's instances. Raises `ProviderUnavailable` when the stream ends."""
     filters = {
         "type": "container",
@@ -46,7 +46,7 @@ async def stream_events(engine: EngineClient, provider_id: str, owner: str) -> A
 
 
 async def _event_instance(
-    engine: EngineClient, provider_id: str, raw: dict[str, Any], state: InstanceState
+    engine: DockerEngineClient, provider_id: str, raw: dict[str, Any], state: InstanceState
 ) -> Instance:
     """Return the instance as of the event; the container may have been restarted or removed since.
 
@@ -58,4 +58,4 @@ async def _event_instance(
     container = await engine.inspect_container(actor["ID"]) if state == "running" else None
     if container is None:
         return from_event
-    return parse_instance(container, provider_id).model_copy(update={"state": state})
+    return instance_from_container(container, provider_id).model_copy(update={"state": state})

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.models.instance import OutputChunk
 from iarnet.providers.docker.exec_stream import STDOUT_STREAM_ID, ExecStream, open_exec_stream
 
@@ -12,7 +12,7 @@ COMMAND_NOT_FOUND_CODES = (126, 127)
 
 
 async def open_exec_session(
-    engine: EngineClient, container: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    engine: DockerEngineClient, container: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
 ) -> "DockerExecSession":
     """Start a command in a container. Raises `NotFound`, or `Conflict` if the container is not running."""
     return DockerExecSession(engine, await open_exec_stream(engine, container, command, stdin=stdin, tty=tty))
@@ -22,7 +22,7 @@ async def open_exec_session(
 class DockerExecSession:
     """An `ExecSession` backed by a Docker exec instance."""
 
-    engine: EngineClient
+    engine: DockerEngineClient
     stream: ExecStream
 
     async def read(self) -> OutputChunk:

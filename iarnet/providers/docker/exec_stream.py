@@ -10,8 +10,8 @@ import struct
 from collections.abc import Sequence
 from contextlib import suppress
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.connection import KEEPALIVE_OPTIONS, EngineConnection
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.connection import KEEPALIVE_OPTIONS, DockerEngineConnection
 from iarnet.docker_engine.errors import unreachable_error
 from iarnet.errors import ProviderError
 
@@ -101,7 +101,7 @@ class ExecStream:
 
 
 async def open_exec_stream(
-    engine: EngineClient, container: str, command: Sequence[str], *, stdin: bool = True, tty: bool = False
+    engine: DockerEngineClient, container: str, command: Sequence[str], *, stdin: bool = True, tty: bool = False
 ) -> ExecStream:
     """Start a command in a container and attach to it.
 
@@ -127,7 +127,7 @@ async def open_exec_stream(
     return ExecStream(created["Id"], reader, writer, socket_transport, tty=tty)
 
 
-async def _connect(connection: EngineConnection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def _connect(connection: DockerEngineConnection) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     if path := await asyncio.to_thread(connection.socket_path):
         return await asyncio.open_unix_connection(path)
     reader, writer = await asyncio.open_connection(connection.host, connection.port)
@@ -136,12 +136,12 @@ async def _connect(connection: EngineConnection) -> tuple[asyncio.StreamReader, 
     return reader, writer
 
 
-async def _start_tls(writer: asyncio.StreamWriter, connection: EngineConnection) -> None:
+async def _start_tls(writer: asyncio.StreamWriter, connection: DockerEngineConnection) -> None:
     if connection.tls:
         await writer.start_tls(await asyncio.to_thread(_tls_context, connection), server_hostname=connection.host)
 
 
-def _tls_context(connection: EngineConnection) -> ssl.SSLContext:
+def _tls_context(connection: DockerEngineConnection) -> ssl.SSLContext:
     assert connection.tls
     context = ssl.create_default_context(cafile=str(connection.tls.ca))
     context.load_cert_chain(connection.tls.cert, connection.tls.key)

@@ -1,14 +1,14 @@
 """Fencing by epoch: only the newest change of an application may modify its resources."""
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import StaleEpoch
-from iarnet.providers.docker.spec import APP_LABEL, EPOCH_LABEL, OWNER_LABEL
+from iarnet.providers.docker.container_spec import APP_LABEL, EPOCH_LABEL, OWNER_LABEL
 
 
 class EpochFence:
     """Tracks the newest epoch of each application in memory. After a restart it is read from container labels."""
 
-    def __init__(self, engine: EngineClient, owner: str, provider_id: str) -> None:
+    def __init__(self, engine: DockerEngineClient, owner: str, provider_id: str) -> None:
         self._engine = engine
         self._owner = owner
         self._provider_id = provider_id

@@ -13,12 +13,12 @@ from io import BytesIO
 from pathlib import Path
 from typing import IO, Any
 
-from iarnet.docker_engine.client import EngineClient, or_none
-from iarnet.docker_engine.raw_requests import send_request
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
+from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
+from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.exec_stream import ExecStream, open_exec_stream
 from iarnet.providers.docker.images import ImageFetcher
-from iarnet.providers.docker.spec import OWNER_LABEL
 
 RUNTIME_DIRECTORY = "/run/iarnet"
 
@@ -61,7 +61,7 @@ class GatewayContainer:
     """Manages the gateway container on one engine. Its `RUNTIME_DIRECTORY` is empty at every start."""
 
     def __init__(
-        self, engine: EngineClient, images: ImageFetcher, base: GatewayImage, *, owner: str, name: str
+        self, engine: DockerEngineClient, images: ImageFetcher, base: GatewayImage, *, owner: str, name: str
     ) -> None:
         self._engine = engine
         self._images = images
@@ -136,15 +136,15 @@ class GatewayContainer:
 
     async def last_lines(self) -> tuple[str, ...]:
         """Return the last lines of the container's log; none if it doesn't exist."""
-        output = await or_none(self._engine.query(lambda c: c.logs(self._name, tail=_LOG_TAIL_LINES)))
+        output = await none_if_not_found(self._engine.query(lambda c: c.logs(self._name, tail=_LOG_TAIL_LINES)))
         return tuple((output or b"").decode(errors="replace").splitlines())
 
     async def remove(self) -> None:
         """Stop and remove the container if it exists. Raises `SpecMismatch` if it is unmanaged."""
         if await self._inspect() is None:
             return
-        await or_none(self._engine.call(lambda c: c.stop(self._name, timeout=_STOP_TIMEOUT_S)))
-        await or_none(self._engine.call(lambda c: c.remove_container(self._name, v=True, force=True)))
+        await none_if_not_found(self._engine.call(lambda c: c.stop(self._name, timeout=_STOP_TIMEOUT_S)))
+        await none_if_not_found(self._engine.call(lambda c: c.remove_container(self._name, v=True, force=True)))
 
     async def _inspect(self) -> dict[str, Any] | None:
         container = await self._engine.inspect_container(self._name)
@@ -193,7 +193,7 @@ class GatewayContainer:
                 "headers": {"Content-Type": "application/x-tar", "Content-Encoding": "gzip"},
             }
             output = await self._engine.call(
-                lambda c: send_request(c, "POST", "/build", data=context, **options).text
+                lambda c: send_engine_request(c, "POST", "/build", data=context, **options).text
             )
         if not await self._engine.has_image(name):
             reason = json.loads(output.splitlines()[-1]).get("error", output) if output else "no response"

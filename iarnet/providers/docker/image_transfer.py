@@ -15,14 +15,14 @@ from typing import IO, Any
 import docker
 from docker.utils.json_stream import json_stream
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.raw_requests import send_request
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ImageUnavailable, ProviderError, ProviderRefused, ProviderUnavailable
 from iarnet.providers.base import ImageSource
 from iarnet.providers.docker.image_archive import ImageArchive
 
 
-async def transfer_image(engine: EngineClient, image: str, source: ImageSource) -> None:
+async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSource) -> None:
     """Copy an image from `source` to the engine. The temporary directory must have space for the image.
 
     Raises:
@@ -48,13 +48,13 @@ async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None
         await asyncio.to_thread(archive.write, chunk)
 
 
-async def _load_missing_layers(engine: EngineClient, saved: ImageArchive) -> None:
+async def _load_missing_layers(engine: DockerEngineClient, saved: ImageArchive) -> None:
     present = await _count_present_layers(engine, saved)
     for depth in range(present + 1, saved.layer_count + 1):
         await _load(engine, saved.read_partial(depth, include_layer=True))
 
 
-async def _count_present_layers(engine: EngineClient, saved: ImageArchive) -> int:
+async def _count_present_layers(engine: DockerEngineClient, saved: ImageArchive) -> int:
     """Return how many leading layers the engine has, by binary search with archives that contain no layer data."""
     present, missing = 0, saved.layer_count + 1
     middle = saved.layer_count
@@ -67,7 +67,7 @@ async def _count_present_layers(engine: EngineClient, saved: ImageArchive) -> in
     return present
 
 
-async def _try_load(engine: EngineClient, archive: Iterator[bytes]) -> bool:
+async def _try_load(engine: DockerEngineClient, archive: Iterator[bytes]) -> bool:
     try:
         await _load(engine, archive)
     except ProviderUnavailable:
@@ -77,13 +77,13 @@ async def _try_load(engine: EngineClient, archive: Iterator[bytes]) -> bool:
     return True
 
 
-async def _load(engine: EngineClient, archive: Iterator[bytes]) -> None:
+async def _load(engine: DockerEngineClient, archive: Iterator[bytes]) -> None:
     await engine.query(lambda c: _send(c, archive))
 
 
 def _send(client: docker.APIClient, archive: Iterator[bytes]) -> None:
     """Post an archive to the engine, which reports load errors in the body of a 200 response."""
-    response = send_request(client, "POST", "/images/load", data=archive, params={"quiet": 1})
+    response = send_engine_request(client, "POST", "/images/load", data=archive, params={"quiet": 1})
     lines: Iterator[Any] = json_stream(iter([response.text]))
     for line in lines:
         if "error" in line:
@@ -92,6 +92,6 @@ def _send(client: docker.APIClient, archive: Iterator[bytes]) -> None:
             )
 
 
-async def _remove_partial_image(engine: EngineClient, id: str) -> None:
+async def _remove_partial_image(engine: DockerEngineClient, id: str) -> None:
     with suppress(ImageUnavailable, Conflict):  # never created, or in use
         await engine.query(lambda c: c.remove_image(id))

@@ -9,8 +9,8 @@ import docker
 from docker.auth import get_config_header, resolve_repository_name
 from docker.utils import parse_repository_tag
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.raw_requests import open_stream, read_json_messages
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from iarnet.docker_engine.stream import BlockingStream
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
 from iarnet.providers.base import ImageSource
@@ -33,7 +33,7 @@ _HINTS = (
 class ImageFetcher:
     """Fetches images for an engine. Concurrent requests for the same image share one fetch."""
 
-    def __init__(self, engine: EngineClient, *, pull_timeout_s: float = PULL_TIMEOUT_S) -> None:
+    def __init__(self, engine: DockerEngineClient, *, pull_timeout_s: float = PULL_TIMEOUT_S) -> None:
         self._engine = engine
         self._pull_timeout_s = pull_timeout_s
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -93,4 +93,6 @@ def _start_pull(client: docker.APIClient, image: str) -> BlockingStream[Any]:
     credentials = get_config_header(client, registry)
     headers = {"X-Registry-Auth": credentials} if credentials else {}
     parameters = {"fromImage": repository, "tag": tag or "latest"}
-    return open_stream(client, "POST", "/images/create", read_json_messages, params=parameters, headers=headers)
+    return open_engine_stream(
+        client, "POST", "/images/create", read_json_messages, params=parameters, headers=headers
+    )

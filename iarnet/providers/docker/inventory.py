@@ -5,12 +5,10 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, ProviderError, SpecMismatch
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
-from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.spec import (
+from iarnet.providers.docker.container_spec import (
     APP_LABEL,
     COMPONENT_LABEL,
     EPOCH_LABEL,
@@ -20,8 +18,10 @@ from iarnet.providers.docker.spec import (
     REVISION_LABEL,
     SPEC_LABEL,
     instance_from_labels,
-    parse_state,
+    parse_container_state,
 )
+from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
+from iarnet.providers.docker.names import DockerNames
 
 _INSTANCE_LABELS = {NAME_LABEL, APP_LABEL, COMPONENT_LABEL, REVISION_LABEL, REPLICA_LABEL, EPOCH_LABEL, SPEC_LABEL}
 """The labels that identify an instance. A container with missing or invalid labels is left alone."""
@@ -30,7 +30,7 @@ _INSTANCE_LABELS = {NAME_LABEL, APP_LABEL, COMPONENT_LABEL, REVISION_LABEL, REPL
 class ResourceInventory:
     """The managed resources on one engine."""
 
-    def __init__(self, engine: EngineClient, provider_id: str) -> None:
+    def __init__(self, engine: DockerEngineClient, provider_id: str) -> None:
         self._engine = engine
         self._provider_id = provider_id
 
@@ -59,12 +59,12 @@ class ResourceInventory:
 
     async def remove_network(self, id: str, owner: str) -> None:
         """Remove a network if it exists. Raises `SpecMismatch` if it is unmanaged, `Conflict` if it is in use."""
-        network = await or_none(self._engine.query(lambda c: c.inspect_network(id)))
+        network = await none_if_not_found(self._engine.query(lambda c: c.inspect_network(id)))
         if network is None:
             return
         _require_owner_label(network["Labels"], owner, network["Name"])
         try:
-            await or_none(self._engine.call(lambda c: c.remove_network(id)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_network(id)))
         except ProviderError as e:
             if "active endpoints" not in e.message:
                 raise
@@ -77,12 +77,12 @@ class ResourceInventory:
 
     async def remove_volume(self, id: str, owner: str) -> None:
         """Remove a volume if it exists. Raises `SpecMismatch` if it is unmanaged, `Conflict` if it is in use."""
-        volume = await or_none(self._engine.query(lambda c: c.inspect_volume(id)))
+        volume = await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(id)))
         if volume is None:
             return
         _require_owner_label(volume["Labels"], owner, id)
         try:
-            await or_none(self._engine.call(lambda c: c.remove_volume(id)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_volume(id)))
         except Conflict as e:
             raise Conflict(
                 f"Volume {id} is in use.", hint=f"List its containers with `docker ps -a --filter volume={id}`."
@@ -97,7 +97,7 @@ class ResourceInventory:
             return None
         try:
             instance = instance_from_labels(
-                labels, self._provider_id, id=listed["Id"], state=parse_state(listed["State"])
+                labels, self._provider_id, id=listed["Id"], state=parse_container_state(listed["State"])
             )
         except ValueError:  # invalid application or component name
             return None

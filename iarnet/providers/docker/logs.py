@@ -8,8 +8,8 @@ from typing import Literal
 
 import requests
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.raw_requests import open_stream
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.raw_requests import open_engine_stream
 from iarnet.models.instance import LogLine, LogQuery
 
 _Frame = tuple[Literal["stdout", "stderr"], bytes]
@@ -19,7 +19,7 @@ _MAX_LINE_LENGTH = 64 * 1024
 
 
 async def stream_logs(
-    engine: EngineClient, id: str, name: str, query: LogQuery, *, tty: bool = False
+    engine: DockerEngineClient, id: str, name: str, query: LogQuery, *, tty: bool = False
 ) -> AsyncIterator[LogLine]:
     """Stream a container's log lines, attributed to instance `name`. Raises `NotFound`.
 
@@ -36,7 +36,7 @@ async def stream_logs(
     lines = _LineAssembler(name)
     parse = _read_tty_frames if tty else _read_multiplexed_frames
     async with aclosing(
-        engine.stream(lambda c: open_stream(c, "GET", f"/containers/{id}/logs", parse, params=parameters))
+        engine.stream(lambda c: open_engine_stream(c, "GET", f"/containers/{id}/logs", parse, params=parameters))
     ) as received:
         async for frame in received:
             for line in lines.add(frame):

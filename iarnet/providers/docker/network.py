@@ -11,12 +11,12 @@ from typing import Any
 import structlog
 from docker.types import IPAMConfig, IPAMPool
 
-from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, InsufficientCapacity, NotFound, ProviderError, SpecMismatch
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.docker.interfaces import list_ipv4_interfaces
+from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL
+from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.spec import APP_LABEL, OWNER_LABEL
 
 _log = structlog.get_logger(__name__)
 
@@ -82,7 +82,7 @@ class DockerNetworks:
     On a local engine, subnets avoid this machine's other interfaces. A remote host's interfaces are not visible.
     """
 
-    def __init__(self, engine: EngineClient, names: DockerNames, pool: str) -> None:
+    def __init__(self, engine: DockerEngineClient, names: DockerNames, pool: str) -> None:
         self._engine = engine
         self._names = names
         self._pool = pool
@@ -145,14 +145,14 @@ class DockerNetworks:
 
     async def _remove(self, name: str) -> None:
         try:
-            await or_none(self._engine.call(lambda c: c.remove_network(name)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_network(name)))
         except ProviderError as e:
             if "active endpoints" not in e.message:
                 raise
             await self._handle_active_endpoints(name, e)
 
     async def _handle_active_endpoints(self, name: str, error: ProviderError) -> None:
-        network = await or_none(self._engine.query(lambda c: c.inspect_network(name)))
+        network = await none_if_not_found(self._engine.query(lambda c: c.inspect_network(name)))
         if network is not None and network["Containers"]:
             users = ", ".join(sorted(each["Name"] for each in network["Containers"].values()))
             raise Conflict(f"Network {name} is in use by {users}.", hint="Remove its instances first.") from error
@@ -167,7 +167,7 @@ class DockerNetworks:
         )
 
     async def _inspect(self, name: str) -> AppNetwork | None:
-        network = await or_none(self._engine.query(lambda c: c.inspect_network(name)))
+        network = await none_if_not_found(self._engine.query(lambda c: c.inspect_network(name)))
         if network is None:
             return None
         if (network["Labels"] or {}).get(OWNER_LABEL) != self._names.owner:

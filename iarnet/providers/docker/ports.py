@@ -4,8 +4,8 @@ import asyncio
 import socket
 from typing import Any
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.providers.docker.spec import APP_LABEL, COMPONENT_LABEL
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.providers.docker.container_spec import APP_LABEL, COMPONENT_LABEL
 
 _WILDCARD_ADDRESS = "0.0.0.0"
 _UNASSIGNED_ADDRESS = "192.0.2.1"  # https://www.rfc-editor.org/rfc/rfc5737
@@ -18,7 +18,7 @@ _CONNECT_TIMEOUT_S = 0.5
 class HostPortChecker:
     """Checks whether host ports are free, and finds what uses them."""
 
-    def __init__(self, engine: EngineClient, publish_address: str) -> None:
+    def __init__(self, engine: DockerEngineClient, publish_address: str) -> None:
         self._engine = engine
         self._address = publish_address
 

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, suppress
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.ssh import SshTunnel
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.models.component import HealthCheck
@@ -29,7 +29,7 @@ _REFUSAL_TIMEOUT_S = 0.5
 class ContainerProber:
     """Runs health checks against containers. On a remote engine it can connect through the gateway container."""
 
-    def __init__(self, engine: EngineClient, gateway_container: GatewayContainer | None = None) -> None:
+    def __init__(self, engine: DockerEngineClient, gateway_container: GatewayContainer | None = None) -> None:
         self._engine = engine
         self._gateway_container = gateway_container
 
@@ -56,11 +56,11 @@ class ContainerProber:
             return ()
         code, output = await self._run(instance, _CAT_TABLES)
         if code not in COMMAND_NOT_FOUND_CODES:
-            return parse_listeners(output) if _HEADING in output else None
+            return parse_listening_sockets(output) if _HEADING in output else None
         if not (self._engine.connection.local and instance.address):
             return None
         table = await asyncio.to_thread(_read_host_socket_tables, pid, instance.address)
-        return None if table is None else parse_listeners(table)
+        return None if table is None else parse_listening_sockets(table)
 
     async def _probe_port(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
         connection = self._engine.connection
@@ -104,7 +104,7 @@ class ContainerProber:
                 "published and the image has no `cat`; publish the port or use a command check",
             )
         target = f"port {port}, checked inside the container (no {check.type} request on a remote engine)"
-        is_listening = ListeningSocket(port=port) in parse_listeners(output)
+        is_listening = ListeningSocket(port=port) in parse_listening_sockets(output)
         return ProbeResult(ready=is_listening, detail=f"{target}: {'listening' if is_listening else 'not listening'}")
 
     async def _run(self, instance: Instance, command: Sequence[str]) -> tuple[int, str]:
@@ -124,7 +124,7 @@ def _load_grpc_probe() -> Callable[[HealthCheck, str, int], Awaitable[ProbeResul
     return probe_grpc
 
 
-def parse_listeners(table: str) -> tuple[ListeningSocket, ...]:
+def parse_listening_sockets(table: str) -> tuple[ListeningSocket, ...]:
     """Parse the listening sockets from the text of `/proc/net/tcp` and `/proc/net/tcp6` (see proc(5))."""
     rows = [line.split() for line in table.splitlines()]
     addresses = {r[1] for r in rows if len(r) > 3 and r[3] == _TCP_LISTEN_STATE}

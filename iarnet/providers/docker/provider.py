@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 from weakref import WeakValueDictionary
 
-from iarnet.docker_engine.client import EngineClient, or_none
-from iarnet.docker_engine.connection import EngineConnection
-from iarnet.docker_engine.errors import is_start_failure, parse_conflicting_port
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
+from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.docker_engine.errors import is_container_start_failure, parse_conflicting_port
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -29,9 +29,18 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.docker import events, exec, logs
-from iarnet.providers.docker.engine_info import check_engine
+from iarnet.providers.docker.container_files import ContainerFileCopier
+from iarnet.providers.docker.container_spec import (
+    APP_LABEL,
+    NAME_LABEL,
+    OWNER_LABEL,
+    SPEC_LABEL,
+    container_config,
+    instance_from_container,
+    rewrite_fixed_addresses,
+)
+from iarnet.providers.docker.engine_info import check_engine_health
 from iarnet.providers.docker.fencing import EpochFence
-from iarnet.providers.docker.files import FileCopier
 from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
@@ -39,15 +48,6 @@ from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.network import DockerNetworks
 from iarnet.providers.docker.ports import HostPortChecker
 from iarnet.providers.docker.probe import ContainerProber
-from iarnet.providers.docker.spec import (
-    APP_LABEL,
-    NAME_LABEL,
-    OWNER_LABEL,
-    SPEC_LABEL,
-    container_config,
-    parse_instance,
-    rewrite_fixed_addresses,
-)
 from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
@@ -87,7 +87,7 @@ class DockerProvider:
     def __init__(
         self,
         info: ProviderInfo,
-        connection: EngineConnection,
+        connection: DockerEngineConnection,
         *,
         owner: str,
         secrets: SecretReader,
@@ -106,15 +106,15 @@ class DockerProvider:
         self._gateway = gateway
         self._gateway_image = gateway_image
         self._clock = clock
-        self._engine = EngineClient(connection, threads=concurrency * _THREADS_PER_START)
+        self._engine = DockerEngineClient(connection, threads=concurrency * _THREADS_PER_START)
         # A separate thread pool for long waits (stops, pulls, stats), so that they don't delay other calls.
-        self._slow_engine = EngineClient(connection, threads=_SLOW_THREADS)
+        self._slow_engine = DockerEngineClient(connection, threads=_SLOW_THREADS)
         self._start_slots = asyncio.Semaphore(concurrency)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._fence = EpochFence(self._engine, owner, info.id)
         self._networks = DockerNetworks(self._engine, self._names, network_pool)
         self._volumes = DockerVolumes(self._engine, self._names)
-        self._files = FileCopier(self._engine, secrets)
+        self._files = ContainerFileCopier(self._engine, secrets)
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine)
@@ -143,7 +143,7 @@ class DockerProvider:
         """Return the application's bridge network, creating it from the pool if necessary."""
         async with self._lock(f"network of {app}"):
             network = await self._networks.ensure(app, address_index, network_size)
-            fault_injection.crash_if_armed("network.created")
+            fault_injection.crash_if_fault_armed("network.created")
             return network
 
     async def remove(self, name: str, epoch: int) -> None:
@@ -154,14 +154,14 @@ class DockerProvider:
                 return
             await self._fence.admit(self._require_managed_labels(name, found)[APP_LABEL], epoch)
             await self._stopper.stop(found)
-            fault_injection.crash_if_armed("container.stopped")
+            fault_injection.crash_if_fault_armed("container.stopped")
             await self._remove_container(found["Id"])
 
-    async def list_managed(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
         """List the containers, networks and volumes that have the owner's label."""
         return await self._inventory.list_resources(owner)
 
-    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
         """Remove one container, network or volume by ID, after checking its owner label again."""
         # Take the lock that creation takes, so that the epoch check rejects one of two competing changes.
         async with self._lock(resource.name if resource.kind == "instance" else f"network of {resource.app}"):
@@ -181,10 +181,10 @@ class DockerProvider:
         await self._fence.admit(app, epoch)
         async with self._lock(f"network of {app}"):
             await self._networks.remove(app)
-        fault_injection.crash_if_armed("network.removed")
+        fault_injection.crash_if_fault_armed("network.removed")
         for volume in volumes:
             await self._volumes.remove(app, volume)
-            fault_injection.crash_if_armed("volume.removed")
+            fault_injection.crash_if_fault_armed("volume.removed")
         self._fence.reset(app, epoch)
 
     async def restart(self, name: str) -> Instance:
@@ -194,12 +194,12 @@ class DockerProvider:
             await self._stopper.stop(found)
             async with self._start_slots:
                 await self._engine.call(lambda c: c.start(found["Id"]))
-            return parse_instance(await self._require_container(name), self.info.id)
+            return instance_from_container(await self._require_container(name), self.info.id)
 
     async def inspect(self, name: str) -> Instance | None:
         """Return the state of the instance's container, or None if it is missing or unmanaged."""
         found = await self._inspect_container(name)
-        return parse_instance(found, self.info.id) if found and self._is_managed(found) else None
+        return instance_from_container(found, self.info.id) if found and self._is_managed(found) else None
 
     async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
         """List the owner's instance containers, except misnamed ones."""
@@ -211,16 +211,18 @@ class DockerProvider:
             if is_instance_container(each["Labels"], container_names(each), DockerNames(owner))
         ]
         found = await asyncio.gather(*(self._engine.inspect_container(each["Id"]) for each in named_correctly))
-        return [parse_instance(each, self.info.id) for each in found if each is not None]
+        return [instance_from_container(each, self.info.id) for each in found if each is not None]
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Run a health check once, by the most direct path to the container."""
-        return await self._prober.probe(parse_instance(await self._require_container(name), self.info.id), check)
+        return await self._prober.probe(
+            instance_from_container(await self._require_container(name), self.info.id), check
+        )
 
     async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
         """Return the container's listening TCP sockets from its `/proc/net` tables, or None."""
         found = await self._require_container(name)
-        return await self._prober.list_listeners(parse_instance(found, self.info.id), found["State"]["Pid"])
+        return await self._prober.list_listeners(instance_from_container(found, self.info.id), found["State"]["Pid"])
 
     async def execute(
         self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
@@ -250,7 +252,9 @@ class DockerProvider:
 
     async def check_health(self) -> ProviderHealth:
         """Ping the engine, and update `info` with its architecture and capabilities."""
-        health, detected = await check_engine(self._engine, gateway=self._gateway, gateway_image=self._gateway_image)
+        health, detected = await check_engine_health(
+            self._engine, gateway=self._gateway, gateway_image=self._gateway_image
+        )
         self.info = self.info.model_copy(update=detected)
         return health
 
@@ -278,7 +282,7 @@ class DockerProvider:
                 component=spec.component,
                 hint="Remove it first. A changed component gets a new revision and therefore a new name.",
             )
-        existing = parse_instance(found, self.info.id)
+        existing = instance_from_container(found, self.info.id)
         if found["State"]["Running"] or spec.is_completed_by(existing):
             return existing
         if found["State"]["Status"] in _UNSTARTABLE_STATES:
@@ -303,7 +307,7 @@ class DockerProvider:
             for address_index in indexes
         }
         await self._volumes.ensure(spec)
-        fault_injection.crash_if_armed("volume.created")
+        fault_injection.crash_if_fault_armed("volume.created")
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
             for name, value in (await self._resolve_env(spec)).items()
@@ -322,7 +326,7 @@ class DockerProvider:
             )
         except Conflict:
             return await self._adopt_after_race(spec)
-        fault_injection.crash_if_armed("container.created")
+        fault_injection.crash_if_fault_armed("container.created")
         try:
             return await self._start(spec, created["Id"])
         except IarnetError:
@@ -353,14 +357,14 @@ class DockerProvider:
                 await self._engine.call(lambda c: c.start(id))
             except IarnetError as e:
                 raise await self._explain_start_error(spec, e) from e
-            fault_injection.crash_if_armed("container.started")
-        return parse_instance(await self._require_container(spec.name), self.info.id)
+            fault_injection.crash_if_fault_armed("container.started")
+        return instance_from_container(await self._require_container(spec.name), self.info.id)
 
     async def _explain_start_error(self, spec: InstanceSpec, error: IarnetError) -> IarnetError:
         port = parse_conflicting_port(error)
         if port is not None:
             return await self._port_conflict_error(spec, port)
-        if is_start_failure(error):
+        if is_container_start_failure(error):
             return InstanceFailed(
                 f"{spec.component} failed to start: {error.message}",
                 where=spec.name,
@@ -384,10 +388,10 @@ class DockerProvider:
 
     async def _remove_container(self, id: str) -> None:
         try:
-            await or_none(self._engine.call(lambda c: c.remove_container(id, v=True, force=True)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_container(id, v=True, force=True)))
         except Conflict:
             # The removal is already in progress.
-            await or_none(
+            await none_if_not_found(
                 self._slow_engine.query(lambda c: c.wait(id, timeout=_REMOVAL_TIMEOUT_S, condition="removed"))
             )
 

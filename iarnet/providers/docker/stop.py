@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
 
@@ -16,7 +16,7 @@ _STARTUP_WINDOW_S = 1.0
 class ContainerStopper:
     """Stops containers gracefully. `now` returns the Unix time in seconds."""
 
-    def __init__(self, engine: EngineClient, now: Callable[[], float]) -> None:
+    def __init__(self, engine: DockerEngineClient, now: Callable[[], float]) -> None:
         self._engine = engine
         self._now = now
 
@@ -30,7 +30,7 @@ class ContainerStopper:
             await self._signal_early(id, container["Config"].get("StopSignal") or "SIGTERM")
         grace_period_s = container["Config"].get("StopTimeout")
         grace_period_s = int(DEFAULT_STOP_GRACE_PERIOD_S) if grace_period_s is None else grace_period_s
-        await or_none(self._engine.call(lambda c: c.stop(id, timeout=grace_period_s)))
+        await none_if_not_found(self._engine.call(lambda c: c.stop(id, timeout=grace_period_s)))
 
     async def _signal_early(self, id: str, signal: str) -> None:
         """Send the stop signal once before the actual stop.
@@ -39,10 +39,12 @@ class ContainerStopper:
         that were stopped right after starting missed the signal and used the full grace period.
         """
         with suppress(Conflict):  # already exited
-            await or_none(self._engine.call(lambda c: c.kill(id, signal)))
+            await none_if_not_found(self._engine.call(lambda c: c.kill(id, signal)))
         with suppress(TimeoutError):
             async with asyncio.timeout(_STARTUP_WINDOW_S):
-                await or_none(self._engine.query(lambda c: c.wait(id, timeout=int(DEFAULT_STOP_GRACE_PERIOD_S))))
+                await none_if_not_found(
+                    self._engine.query(lambda c: c.wait(id, timeout=int(DEFAULT_STOP_GRACE_PERIOD_S)))
+                )
 
     def _has_just_started(self, container: dict[str, Any]) -> bool:
         if not container["State"]["Running"]:

@@ -10,7 +10,7 @@ import psutil
 
 from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
-from iarnet.providers.docker.spec import NAME_LABEL
+from iarnet.providers.docker.container_spec import NAME_LABEL
 
 _NVIDIA = Path("/proc/driver/nvidia/gpus")
 

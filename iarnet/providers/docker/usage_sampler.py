@@ -7,12 +7,12 @@ from typing import Any
 import docker
 import psutil
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.raw_requests import send_request
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.provider import UsageSample
 from iarnet.models.resources import Capacity, Resources
-from iarnet.providers.docker.spec import NAME_LABEL, OWNER_LABEL
+from iarnet.providers.docker.container_spec import NAME_LABEL, OWNER_LABEL
 from iarnet.providers.docker.usage import (
     ContainerCpuMeter,
     HostCpuMeter,
@@ -30,7 +30,7 @@ _ContainerStats = tuple[dict[str, Any], dict[str, Any]]
 class UsageSampler:
     """Samples one engine, and keeps the previous counters to compute CPU rates."""
 
-    def __init__(self, engine: EngineClient) -> None:
+    def __init__(self, engine: DockerEngineClient) -> None:
         self._engine = engine
         self._cpu = ContainerCpuMeter()
         self._all_cpu = ContainerCpuMeter()
@@ -80,6 +80,6 @@ class UsageSampler:
 
 
 def _fetch_stats(client: docker.APIClient, id: str) -> dict[str, Any] | None:
-    response = send_request(client, "GET", f"/containers/{id}/stats", params={"stream": 0, "one-shot": 1})
+    response = send_engine_request(client, "GET", f"/containers/{id}/stats", params={"stream": 0, "one-shot": 1})
     # For a container that is being removed, the engine returns status 200 with an empty body.
     return json.loads(response.content) if response.content else None

@@ -5,17 +5,17 @@ from typing import Any
 
 import docker
 
-from iarnet.docker_engine.client import EngineClient, or_none
+from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
+from iarnet.providers.docker.container_spec import volume_labels
 from iarnet.providers.docker.names import DockerNames
-from iarnet.providers.docker.spec import volume_labels
 
 
 class DockerVolumes:
     """Creates and removes the named volumes on one engine."""
 
-    def __init__(self, engine: EngineClient, names: DockerNames) -> None:
+    def __init__(self, engine: DockerEngineClient, names: DockerNames) -> None:
         self._engine = engine
         self._names = names
 
@@ -33,12 +33,12 @@ class DockerVolumes:
         """Remove the volume `{component}/{volume}` if it exists. Raises `Conflict` if it is in use."""
         component, _, short = volume.partition("/")
         name = self._names.volume(app, component, short)
-        existing = await or_none(self._engine.query(lambda c: c.inspect_volume(name)))
+        existing = await none_if_not_found(self._engine.query(lambda c: c.inspect_volume(name)))
         if existing is None:
             return
         _require_labels(name, existing["Labels"], volume_labels(self._names.owner, app, component))
         try:
-            await or_none(self._engine.call(lambda c: c.remove_volume(name)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_volume(name)))
         except Conflict as e:
             raise Conflict(f"Volume {name} is in use.", hint="Remove the instances that use it first.") from e
 

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from iarnet.models.instance import OutputChunk
 
 
-class EchoSession:
+class EchoExecSession:
     """An `ExecSession` that echoes its arguments and then, if `stdin` is set, its input."""
 
     def __init__(self, arguments: Sequence[str], *, stdin: bool) -> None:

@@ -35,7 +35,7 @@ from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource
-from iarnet.providers.memory.exec import EchoSession
+from iarnet.providers.memory.exec import EchoExecSession
 
 _DEFAULT_CAPACITY = Resources(cpu_millis=64_000, memory_bytes=256 * GIB, storage_bytes=1024 * GIB)
 _SIGKILL_EXIT_CODE = 137
@@ -250,9 +250,9 @@ class MemoryProvider:
         self.volumes -= {f"{app}/{volume}" for volume in volumes}
         self._epochs.pop(app, None)
 
-    async def list_managed(self, owner: str) -> list[ManagedResource]:
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
         """List the owner's instances. Networks and volumes belong to the provider's own owner."""
-        await self._step("list_managed")
+        await self._step("list_managed_objects")
         instances = [entry.instance for entry in self._entries.values() if entry.spec.owner == owner]
         is_provider_owner = owner == self._owner or self._owner is None
         return [
@@ -265,9 +265,9 @@ class MemoryProvider:
             *(_volume_resource(volume) for volume in sorted(self.volumes) if is_provider_owner),
         ]
 
-    async def remove_managed(self, resource: ManagedResource, epoch: int) -> None:
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
         """Delete one network, volume or instance."""
-        await self._step("remove_managed", resource.name)
+        await self._step("remove_managed_object", resource.name)
         self._check_epoch(resource.app, epoch)
         if resource.kind == "network":
             self._require_unused_network(resource.app)
@@ -329,12 +329,12 @@ class MemoryProvider:
 
     async def execute(
         self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
-    ) -> EchoSession:
+    ) -> EchoExecSession:
         """Return a session that echoes the command's arguments and input."""
         await self._step("execute", name)
         if self._get_entry(name).instance.state != "running":
             raise Conflict(f"{name} is not running.", where=self.info.id, hint="Start it first.")
-        return EchoSession(command[1:], stdin=stdin)
+        return EchoExecSession(command[1:], stdin=stdin)
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
         """Stream the lines added by `write_log`."""

@@ -4,7 +4,7 @@ import itertools
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component, EnvVar, HealthCheck, Port, Volume
 from iarnet.models.edge import Edge
@@ -34,9 +34,9 @@ class ManualClock:
         self.now += timedelta(seconds=seconds)
 
 
-def begin_input(**values: Any) -> BeginInput:
-    """Return a `BeginInput` with a unique run ID, unless `run_id` is given."""
-    return BeginInput(
+def begin_input(**values: Any) -> BeginChangeInput:
+    """Return a `BeginChangeInput` with a unique run ID, unless `run_id` is given."""
+    return BeginChangeInput(
         **{"app": "shop", "cause": "deploy", "workflow_id": "change.shop", "run_id": f"run-{next(_runs)}"} | values
     )
 

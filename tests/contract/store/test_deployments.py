@@ -110,7 +110,7 @@ async def test_a_newer_run_supersedes_one_that_was_terminated(store: SqlStore, c
     assert (superseded.status, superseded.finished_at) == ("failed", clock.now)
     assert superseded.failure is not None
     assert "superseded by a newer run" in superseded.failure.message
-    with pytest.raises(StaleEpoch, match=r"shop\.1 was superseded by shop\.2"):
+    with pytest.raises(StaleEpoch, match=r"shop\.1 was superseded by a newer change \(shop\.2\)"):
         await store.deployments.finish(old.id, "succeeded", progress("late"), None)
     assert await store.deployments.get(old.id) == superseded
     assert (await store.deployments.get(new.id)).status == "running"

@@ -13,9 +13,9 @@ from sqlalchemy import Connection, make_url, text
 
 from iarnet.errors import InvalidConfig, PrerequisiteMissing, StoreUnavailable
 from iarnet.store.factory import open_database, open_store
+from iarnet.store.schema_upgrade import HEAD_REVISION
 from iarnet.store.sqlite import SqliteDatabase
 from iarnet.store.tables import metadata
-from iarnet.store.upgrade import HEAD_REVISION
 from tests.contract.postgres import execute_sql, reset_database
 from tests.contract.store.builders import GIT, ManualClock
 

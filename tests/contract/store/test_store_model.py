@@ -14,7 +14,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from hypothesis.stateful import run_state_machine_as_test as run_machine
 
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, NotFound, SpecMismatch, StaleEpoch
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import App, AppEvent, AppOverrides, Revision
 from iarnet.models.deployment import Deployment, DeploymentProgress
 from iarnet.models.instance import Instance, InstanceSpec
@@ -95,7 +95,7 @@ class StoreMachine(RuleBasedStateMachine):
         if again and self.changes:
             known = self.changes[data.draw(st.sampled_from(sorted(self.changes)))]
             app, run = known.app, known.run_id
-        begin = BeginInput(app=app, cause=cause, workflow_id=f"change.{app}", run_id=run, git=git)
+        begin = BeginChangeInput(app=app, cause=cause, workflow_id=f"change.{app}", run_id=run, git=git)
         known_run = next((each for each in self.changes.values() if each.run_id == run), None)
         expected = None if known_run else self._taken(app, git) if git else self._absent(app)
         with self._expect_error(expected):
@@ -249,7 +249,7 @@ class StoreMachine(RuleBasedStateMachine):
             return self.apps[app]
         return known
 
-    def _begin_in_model(self, begin: BeginInput) -> Deployment:
+    def _begin_in_model(self, begin: BeginChangeInput) -> Deployment:
         app = self._create_in_model(begin.app, begin.git, "") if begin.git else self.apps[begin.app]
         before = [each for each in self.changes.values() if each.app == app.name]
         for each in before:

@@ -8,7 +8,7 @@ from typing import Any, cast
 from temporalio.testing import ActivityEnvironment
 
 from activities.builds import MAX_BUILD_LOG_LINES, MAX_CONCURRENT_BUILDS, BuildActivities
-from iarnet.builds.base import Builder
+from iarnet.builds.base import ImageBuilder
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
@@ -51,7 +51,7 @@ class BlockedBuilder:
 
 
 def build_activities(
-    builder: Builder, save: Callable[[tuple[str, ...]], None] = lambda lines: None
+    builder: ImageBuilder, save: Callable[[tuple[str, ...]], None] = lambda lines: None
 ) -> BuildActivities:
     async def save_build_log(app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
         save(lines)
@@ -71,7 +71,7 @@ async def build(activities: BuildActivities, alive: Callable[[], None] = lambda:
 
 async def test_buffers_no_more_log_lines_than_store_keeps() -> None:
     saved: list[tuple[str, ...]] = []
-    await build(build_activities(cast(Builder, VerboseBuilder()), saved.append))
+    await build(build_activities(cast(ImageBuilder, VerboseBuilder()), saved.append))
     assert MAX_BUILD_LOG_LINES == BUILD_LOG_LINES
     assert saved == [tuple(str(n) for n in range(10_000 - BUILD_LOG_LINES, 10_000))]
 
@@ -81,14 +81,14 @@ async def test_log_is_readable_during_build() -> None:
     async with asyncio.timeout(10):
         await build(
             build_activities(
-                cast(Builder, WaitingBuilder(read)), lambda lines: read.set() if lines == ("npm ci",) else None
+                cast(ImageBuilder, WaitingBuilder(read)), lambda lines: read.set() if lines == ("npm ci",) else None
             )
         )
 
 
 async def test_queued_build_heartbeats_and_can_be_cancelled() -> None:
     builder, alive = BlockedBuilder(), asyncio.Event()
-    activities = build_activities(cast(Builder, builder))
+    activities = build_activities(cast(ImageBuilder, builder))
     async with asyncio.timeout(10), asyncio.TaskGroup() as group:
         for _ in range(MAX_CONCURRENT_BUILDS):
             group.create_task(build(activities))

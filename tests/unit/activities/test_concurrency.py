@@ -15,9 +15,9 @@ from activities.sources import SourceActivities
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import PortTaken
-from iarnet.models.activity_io import PrepareInput
+from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.component import Component, Port
 from iarnet.models.deployment import Deployment
 from iarnet.models.source import GitSource
@@ -68,7 +68,7 @@ async def test_concurrent_import_does_not_change_deployed_commit(store: SqlStore
         GitSourceStore(tmp_path / "objects", allow_file=True),
         EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
     )
-    activities = SourceActivities(store, sources, secrets, UnavailableBuilder(), lambda: datetime.now(UTC))
+    activities = SourceActivities(store, sources, secrets, UnavailableImageBuilder(), lambda: datetime.now(UTC))
     run = ActivityEnvironment().run
     git = GitSource(url=source.url)
     await run(activities.import_source, ImportRequest(app="shop", git=git))
@@ -79,7 +79,9 @@ async def test_concurrent_import_does_not_change_deployed_commit(store: SqlStore
     later = await run(activities.import_source, ImportRequest(app="shop"))
     assert later.commit != analyzed.commit
     resolver = RevisionResolver(store, sources, secrets, lambda *_: "", apply_overrides, lambda: NOW)
-    prepare = PrepareInput(deployment=deployment(), request=Request(app="shop"), commit=analyzed.commit, dry_run=True)
+    prepare = PrepareChangeInput(
+        deployment=deployment(), request=Request(app="shop"), commit=analyzed.commit, dry_run=True
+    )
     revision = (await resolver.resolve_target(prepare)).revision
     assert (revision.commit, [c.name for c in revision.components]) == (analyzed.commit, ["one"])
 

@@ -51,7 +51,7 @@ async def test_stale_operations_do_not_affect_newer_deployment(tmp_path: Path) -
         (activities.release_provider, operation_input(newer - 1, "release")),
     )
     for activity, old in stale:
-        with pytest.raises(StaleEpoch, match=r"epoch 2.* superseded epoch 1"):
+        with pytest.raises(StaleEpoch, match=r"Epoch 1 .* superseded by a newer change \(epoch 2\)"):
             await run(activity, old)
     assert gateway.admitted == {NAME}
     assert [service.port for service in gateway.services] == [80]

@@ -11,7 +11,7 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
-from activities.node_selection import shared_store_selector, single_node_selector
+from activities.node_selection import multi_node_selector, single_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
@@ -21,10 +21,10 @@ from api.views.apps import build_app_view, load_app_records
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.local import BuiltInAnalyzer
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
-from iarnet.models.activity_io import BeginInput, FinishInput, PrepareInput
+from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, PrepareChangeInput
 from iarnet.models.app import AppOverrides, AppStatus
 from iarnet.models.deployment import ComponentProgress, DeploymentProgress, DeploymentStatus
 from iarnet.models.placement import Placement
@@ -82,7 +82,7 @@ class PlanningHarness:
         self.providers = {id: MemoryProvider(id, home=OWNER, owner=OWNER) for id in ("one", "two")}
         for provider in self.providers.values():
             self.registry.add(provider)
-        self.source_activities = SourceActivities(store, self.sources, secrets, UnavailableBuilder(), clock)
+        self.source_activities = SourceActivities(store, self.sources, secrets, UnavailableImageBuilder(), clock)
         self.resolver = RevisionResolver(store, self.sources, secrets, lambda *_: "", apply_overrides, clock)
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
@@ -118,11 +118,13 @@ class PlanningHarness:
         [change] = recorder.changes
         return change
 
-    async def begin(self, request: ChangeRequest, **fields: Any) -> PrepareInput:
-        begin = BeginInput(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
-        return PrepareInput(deployment=await self.run(self.records.begin_change, begin), request=request, **fields)
+    async def begin(self, request: ChangeRequest, **fields: Any) -> PrepareChangeInput:
+        begin = BeginChangeInput(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
+        return PrepareChangeInput(
+            deployment=await self.run(self.records.begin_change, begin), request=request, **fields
+        )
 
-    async def plan(self, prepare: PrepareInput) -> Plan:
+    async def plan(self, prepare: PrepareChangeInput) -> Plan:
         return await self.run(self.planning.prepare_change, prepare)
 
     async def deploy(self, request: ChangeRequest) -> Plan:
@@ -142,7 +144,7 @@ class PlanningHarness:
         progress = DeploymentProgress(app="shop", revision=plan.revision, components=tuple(rows))
         await self.run(
             self.records.finish_change,
-            FinishInput(deployment=deployment, kind="deploy", status="succeeded", progress=progress),
+            FinishChangeInput(deployment=deployment, kind="deploy", status="succeeded", progress=progress),
         )
         return plan
 
@@ -334,7 +336,7 @@ async def test_readded_component_regains_inherited_volume(harness: PlanningHarne
         asked = await harness.begin(ChangeRequest(app="shop"))
         plan = await harness.plan(asked)
         progress = DeploymentProgress(app="shop", revision=plan.revision)
-        outcome = FinishInput(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
+        outcome = FinishChangeInput(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
         await harness.run(harness.records.finish_change, outcome)
     assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
 
@@ -349,7 +351,8 @@ async def test_interrupted_stop_or_delete_is_not_healed(
     await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
     await harness.deploy(ChangeRequest(app="shop"))
     await harness.run(
-        harness.records.begin_change, BeginInput(app="shop", cause=lost, workflow_id="change.shop", run_id="lost")
+        harness.records.begin_change,
+        BeginChangeInput(app="shop", cause=lost, workflow_id="change.shop", run_id="lost"),
     )
     assert await harness.request_change(asked) == ("StopApp", None)
     events = [event for event in await harness.store.events.list("shop") if event.kind.startswith("deletion.")]
@@ -364,7 +367,7 @@ async def test_selects_node_where_app_last_ran(harness: PlanningHarness, tmp_pat
     await harness.deploy(ChangeRequest(app="shop"))
     harness.providers["two"] = MemoryProvider("two", home="another")
     await harness.set_provider_status(two="active")
-    select_node = shared_store_selector("another", harness.store, clock)
+    select_node = multi_node_selector("another", harness.store, clock)
     assert (await select_node("shop"), await select_node("")) == (OWNER, "another")
     await harness.store.instances.delete("iarnet-shop-web-r1-0")
     assert await select_node("shop") == OWNER
@@ -394,9 +397,9 @@ async def test_result_notes_gateway_bind_errors(harness: PlanningHarness) -> Non
         unexpected_domain_removal,
         GatewayWithBindError(),
     )
-    begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="1")
+    begin = BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="1")
     deployment = await harness.run(records.begin_change, begin)
-    outcome = FinishInput(
+    outcome = FinishChangeInput(
         deployment=deployment, kind="stop", status="succeeded", progress=DeploymentProgress(app="shop"), notes=("a",)
     )
     ended = await harness.run(records.finish_change, outcome)
@@ -463,7 +466,7 @@ async def test_first_deployment_rolled_back_without_provider_is_not_running(
     plan = await harness.plan(asked)
     await harness.store.instances.record_intent(next(op.spec for op in plan.operations if op.spec), "one")
     progress = DeploymentProgress(app="shop", revision=plan.revision if planned else 0)
-    outcome = FinishInput(deployment=asked.deployment, kind="deploy", status=status, progress=progress)
+    outcome = FinishChangeInput(deployment=asked.deployment, kind="deploy", status=status, progress=progress)
     await harness.run(harness.records.finish_change, outcome)
     assert (await harness.store.apps.get("shop")).status == after
 
@@ -487,10 +490,12 @@ async def test_app_revision_is_updated_before_deployment_finishes(
 async def test_records_result_when_failed_import_deleted_app(harness: PlanningHarness) -> None:
     source = GitSource(url="https://example.org/gone.git")
     begun = await harness.store.deployments.begin(
-        BeginInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="r", git=source)
+        BeginChangeInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="r", git=source)
     )
     assert await harness.store.apps.discard(await harness.store.apps.get("gone"), "r")
-    outcome = FinishInput(deployment=begun, kind="deploy", status="failed", progress=DeploymentProgress(app="gone"))
+    outcome = FinishChangeInput(
+        deployment=begun, kind="deploy", status="failed", progress=DeploymentProgress(app="gone")
+    )
     await harness.run(harness.records.finish_change, outcome)
     assert (await harness.store.deployments.get(begun.id)).status == "failed"
 

@@ -10,10 +10,10 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from temporalio.testing import ActivityEnvironment
 
-from activities.reconcile import ReconcileActivities, has_deferred_findings
+from activities.reconcile import ReconcileActivities, has_deferred_drift_findings
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.component import Volume
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.instance import Instance, InstanceSpec
@@ -82,7 +82,7 @@ class ReconcileHarness:
         """Create a running application, as a successful change leaves it."""
         await self.store.apps.create(name, GIT)
         begun = await self.store.deployments.begin(
-            BeginInput(app=name, cause="deploy", workflow_id=f"change.{name}", run_id=str(clock()))
+            BeginChangeInput(app=name, cause="deploy", workflow_id=f"change.{name}", run_id=str(clock()))
         )
         for component in components:
             await self.create_instance(name, component, epoch=begun.epoch)
@@ -193,13 +193,13 @@ async def test_never_touches_foreign_resources(
 
 async def test_a_dry_run_changes_nothing(harness: ReconcileHarness) -> None:
     await harness.create_instance("gone", "db", recorded=False)
-    before = await harness.provider.list_managed(OWNER)
+    before = await harness.provider.list_managed_objects(OWNER)
     assert summarize(await harness.run(dry_run=True)) == [
         ("remove", "iarnet-gone-db-r1-0", ""),
         ("remove", "gone", ""),
         ("keep", "db/data", ""),
     ]
-    assert await harness.provider.list_managed(OWNER) == before
+    assert await harness.provider.list_managed_objects(OWNER) == before
     assert await harness.event_kinds("gone") == []
 
 
@@ -210,7 +210,7 @@ async def test_epoch_fences_removal_of_instance_adopted_meanwhile(harness: Recon
     async def deploy() -> None:
         await harness.store.apps.create("gone", GIT)
         begun = await harness.store.deployments.begin(
-            BeginInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="again")
+            BeginChangeInput(app="gone", cause="deploy", workflow_id="change.gone", run_id="again")
         )
         await harness.create_instance("gone", "web", epoch=begun.epoch + 5)
 
@@ -236,14 +236,14 @@ async def test_defers_to_change_started_meanwhile(harness: ReconcileHarness) -> 
     async def begun(request: ReconcileRequest) -> object:
         found = await observe(request)
         await harness.store.deployments.begin(
-            BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="two")
+            BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="two")
         )
         return found
 
     harness.activities._observe = begun  # type: ignore[method-assign, assignment]
     findings = await harness.run()
     assert summarize(findings) == [("remove", "iarnet-shop-web-r2-0", "left")]
-    assert has_deferred_findings(findings)
+    assert has_deferred_drift_findings(findings)
     assert "iarnet-shop-web-r2-0" in await harness.instance_names()
 
 
@@ -262,7 +262,7 @@ async def test_unreachable_provider_fails_and_deletes_no_records(harness: Reconc
 async def test_failed_removal_is_reported_and_does_not_block_others(harness: ReconcileHarness) -> None:
     await harness.create_instance("gone", "web", recorded=False)
     harness.provider.networks.add("gone-too")
-    harness.faults["remove_managed"] = Conflict("in use by another owner")
+    harness.faults["remove_managed_object"] = Conflict("in use by another owner")
     findings = await harness.run()
     assert {f.problem for f in findings} == {"in use by another owner"}
     assert {f.outcome for f in findings} == {"failed"}
@@ -277,7 +277,7 @@ async def test_resumes_after_interruption(harness: ReconcileHarness) -> None:
     reached, waiting = asyncio.Event(), asyncio.Event()
 
     async def pause(operation: str, name: str) -> None:
-        if operation == "remove_managed" and "api" in name:
+        if operation == "remove_managed_object" and "api" in name:
             reached.set()
             await waiting.wait()
 
@@ -329,7 +329,7 @@ async def test_lost_instance_is_first_left_to_health_watch(harness: ReconcileHar
     harness.open = {"watch.shop"}
     findings = await harness.run(max_passes=2)
     assert summarize(findings) == [("heal", "iarnet-shop-web-r1-0", "left")]
-    assert has_deferred_findings(findings)
+    assert has_deferred_drift_findings(findings)
     assert summarize(await harness.run(max_passes=1)) == [("heal", "iarnet-shop-web-r1-0", "done")]
     assert [(c.app, c.cause, c.fetch) for c in harness.changes] == [("shop", "heal", False)]
     harness.busy = {"shop"}
@@ -357,7 +357,7 @@ async def test_an_app_whose_change_was_terminated_is_recovered(harness: Reconcil
     """The change was terminated before it had a plan, so no health watch knows about it."""
     await harness.store.apps.create("shop", GIT)
     await harness.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="gone")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="gone")
     )
     harness.open = {"change.shop"}
     assert await harness.run() == ()

@@ -2,11 +2,11 @@
 
 from pathlib import Path
 
-from iarnet.models.activity_io import PrepareInput
+from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import AppOverrides
 from iarnet.models.deployment import Deployment
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.plan_notes import deferred_override_notes
+from iarnet.planning.plan_notes import rollback_override_notes
 from tests.e2e.busybox import application, worker
 from tests.unit.activities.test_planning import PlanningHarness, clock, harness
 
@@ -14,11 +14,11 @@ __all__ = ["harness"]
 KEY = "web.env.TOKEN"
 
 
-def prepare(**request: object) -> PrepareInput:
+def prepare(**request: object) -> PrepareChangeInput:
     deployment = Deployment(
         id="shop.1", app="shop", number=1, epoch=1, cause="deploy", workflow_id="w", run_id="r", started_at=clock()
     )
-    return PrepareInput(deployment=deployment, request=ChangeRequest.model_validate({"app": "shop", **request}))
+    return PrepareChangeInput(deployment=deployment, request=ChangeRequest.model_validate({"app": "shop", **request}))
 
 
 async def test_a_key_is_a_value_or_a_secret(harness: PlanningHarness, tmp_path: Path) -> None:
@@ -41,7 +41,7 @@ async def test_rollback_keeps_overrides_and_lists_deferred_ones(harness: Plannin
     for request in ({"settings": {"web.env.A": "1"}}, {"secrets": {KEY: "shop/token"}}):
         newest = await harness.resolver.resolve_target(prepare(**request))
     old = await harness.resolver.resolve_target(prepare(revision=1))
-    assert deferred_override_notes(old.revision.number, old.deferred_overrides) == [
+    assert rollback_override_notes(old.revision.number, old.deferred_overrides) == [
         f"rolled back to the overrides of r1; the next deployment reapplies: {KEY}"
     ]
     assert await harness.resolver.resolve_target(prepare()) == newest

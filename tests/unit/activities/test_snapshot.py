@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from activities.prepare.snapshot import AppSnapshot
+from activities.prepare.snapshot import AppStateSnapshot
 from iarnet.models.component import Component, Port
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import KeptInstance
@@ -24,9 +24,9 @@ def component(port: ServedPort) -> Component:
     return Component(name=port.component, kind="web", image="a", ports=ports)
 
 
-def make_snapshot(*, gateway: bool = True, **served: tuple[ServedPort, ...]) -> AppSnapshot:
+def make_snapshot(*, gateway: bool = True, **served: tuple[ServedPort, ...]) -> AppStateSnapshot:
     """Build a snapshot. `served` gives the currently served ports by provider."""
-    return AppSnapshot(
+    return AppStateSnapshot(
         states={id: _state(id, gateway=gateway) for id in ("p", "q")},
         actual=(),
         previous=None,

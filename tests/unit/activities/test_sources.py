@@ -9,7 +9,7 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.sources import SourceActivities
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import RefNotFound, SourceError
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ImportRequest, ImportResult
@@ -30,7 +30,7 @@ class ImportHarness:
         self.source: Repository = repository(directory / "guests", README="hello")
         secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
         sources = GitSourceStore(directory / "objects", allow_file=True)
-        self._activities = SourceActivities(store, sources, secrets, UnavailableBuilder(), clock)
+        self._activities = SourceActivities(store, sources, secrets, UnavailableImageBuilder(), clock)
 
     async def import_repository(self, **git: str) -> ImportResult:
         """Import the test repository with the given ref, directory or credential."""

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.engine import analyze
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.sources.directory_tree import DirectoryTree

@@ -14,7 +14,7 @@ from temporalio.contrib.pydantic import pydantic_data_converter
 from api.app import create_app
 from api.context import ApiContext
 from iarnet.errors import InvalidInput, NotFound
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import Component, Port
@@ -159,7 +159,7 @@ async def shop(api_context: ApiContext) -> ApiContext:
     store, now = api_context.store, api_context.clock()
     await store.apps.create("shop", GIT, "Web Shop")
     deployment = await store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-1")
     )
     await store.revisions.save_source(SourceSnapshot(app="shop", git=GIT, commit=COMMIT, tree=TREE, fetched_at=now))
     warning = AnalysisWarning(code="guess", message="a guess", file="Procfile", line=2)

@@ -28,13 +28,13 @@ class RecordingGateway:
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
         raise NotImplementedError("the API never calls this")
 
-    async def admit(self, instance: Instance) -> None:
+    async def admit_endpoint(self, instance: Instance) -> None:
         raise NotImplementedError("the API never calls this")
 
-    async def suspend(self, instance: str) -> None:
+    async def suspend_endpoint(self, instance: str) -> None:
         raise NotImplementedError("the API never calls this")
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         self._check()
         self.drained.append((instance, within_s))
         await self._traffic.delete_endpoint(instance)

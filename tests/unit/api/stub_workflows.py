@@ -12,7 +12,7 @@ from temporalio.exceptions import ApplicationError
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.errors import ActivityFailureInterceptor
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.plan import Plan
@@ -59,7 +59,7 @@ class StubActivities:
         return AnalyzeResult(app=request.app, tree=TREE, components=names, edges=len(analysis.edges), cached=False)
 
     @activity.defn
-    async def change(self, request: ChangeRequest, begin: BeginInput) -> ChangeResult:
+    async def change(self, request: ChangeRequest, begin: BeginChangeInput) -> ChangeResult:
         begun = await self.store.deployments.begin(begin)
         progress = DeploymentProgress(app=request.app, deployment_id=begun.id, status="succeeded")
         await self.store.deployments.finish(begun.id, "succeeded", progress, None)
@@ -91,7 +91,7 @@ class PlanChange:
 
 async def _change(request: ChangeRequest) -> ChangeResult:
     info = workflow.info()
-    begin = BeginInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
+    begin = BeginChangeInput(app=request.app, cause=request.cause, workflow_id=info.workflow_id, run_id=info.run_id)
     return await workflow.execute_activity_method(StubActivities.change, args=[request, begin], **ACTIVITY_OPTIONS)
 
 

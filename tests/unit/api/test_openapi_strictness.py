@@ -6,7 +6,7 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-from api.openapi.schema import LINK_PARAMETERS, tighten_openapi
+from api.openapi.schema import LINK_PARAMETERS, tighten_openapi_schema
 
 pytestmark = pytest.mark.usefixtures("shop")
 V1 = "/api/v1"
@@ -69,7 +69,7 @@ def test_parameters_are_not_nullable(app: FastAPI) -> None:
 def test_tightening_keeps_parameter_description() -> None:
     kinds = [{"type": "string", "pattern": "^a$"}, {"type": "null"}]
     parameters = [{"in": "query", "schema": {"anyOf": kinds, "description": "one"}}]
-    found = tighten_openapi({"paths": {"/a": {"get": {"operationId": "a", "parameters": parameters}}}})
+    found = tighten_openapi_schema({"paths": {"/a": {"get": {"operationId": "a", "parameters": parameters}}}})
     assert found["paths"]["/a"]["get"]["parameters"][0]["schema"] == {
         "type": "string",
         "pattern": "^a$",

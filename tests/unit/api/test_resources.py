@@ -9,8 +9,8 @@ from fastapi import FastAPI
 from temporalio.client import Client
 
 from api.context import ApiContext
-from api.validation.references import check_credential_exists
-from iarnet.models.activity_io import BeginInput
+from api.validation.reference_checks import check_credential_exists
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.app import AppOverrides
 from iarnet.models.component import EnvVar
 from iarnet.models.deployment import ComponentProgress, DeploymentFailure, DeploymentProgress
@@ -65,7 +65,7 @@ class FakeRun:
 
 async def test_shows_live_progress_in_components(app: FastAPI, client: httpx.AsyncClient, shop: ApiContext) -> None:
     deployment = await shop.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
     )
     phases = (ComponentProgress(component="web", phase="starting", detail="waiting for port 80"),)
     run = FakeRun(DeploymentProgress(app="shop", deployment_id=deployment.id, components=phases))
@@ -79,7 +79,7 @@ async def test_shows_live_progress_in_components(app: FastAPI, client: httpx.Asy
 
 async def test_shows_last_line_of_running_build(app: FastAPI, client: httpx.AsyncClient, shop: ApiContext) -> None:
     deployment = await shop.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
     )
     phases = tuple(ComponentProgress(component=name, phase="building", detail="new") for name in ("web", "db"))
     run = FakeRun(DeploymentProgress(app="shop", deployment_id=deployment.id, components=phases))
@@ -101,7 +101,7 @@ async def test_revisions_report_runs_and_has_run(client: httpx.AsyncClient, shop
 
     assert await states() == {2: (True, True), 1: (False, False)}
     deployment = await shop.store.deployments.begin(
-        BeginInput(app="shop", cause="stop", workflow_id="change.shop", run_id="run-2")
+        BeginChangeInput(app="shop", cause="stop", workflow_id="change.shop", run_id="run-2")
     )
     await shop.store.apps.set_status("shop", "stopped", deployment.epoch)
     assert await states() == {2: (False, True), 1: (False, False)}
@@ -109,7 +109,7 @@ async def test_revisions_report_runs_and_has_run(client: httpx.AsyncClient, shop
 
 async def test_failed_deployment_reports_component_and_cause(client: httpx.AsyncClient, shop: ApiContext) -> None:
     deployment = await shop.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
     )
     failure = DeploymentFailure(code="NotReady", message="never answered", component="web", log=("boom",))
     phases = (ComponentProgress(component="web", phase="failed"),)
@@ -181,7 +181,7 @@ async def test_logs_name_component_and_redact_secrets(client: httpx.AsyncClient,
 
 async def test_logs_include_failure_of_removed_instance(client: httpx.AsyncClient, shop: ApiContext) -> None:
     deployment = await shop.store.deployments.begin(
-        BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
+        BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="run-2")
     )
     gone = DeploymentFailure(
         code="InstanceExited", message="it ended", component="web", where="web-r3-0", log=("one", "boom")

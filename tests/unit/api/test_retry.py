@@ -6,10 +6,10 @@ import pytest
 
 from api.context import ApiContext
 from api.routes.changes import _default_rollback_revision, _find_request_to_retry
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.retry import build_retry_request, trim_request_for_retry
+from iarnet.planning.retry_request import build_retry_request, trim_request_for_retry
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
 
@@ -22,7 +22,7 @@ async def record_deployment(
     shop: ApiContext, change: ChangeRequest, status: DeploymentStatus, reached: int, *, store_request: bool = True
 ) -> None:
     run_id = f"{len(await shop.store.deployments.list('shop'))}"
-    begin = BeginInput(
+    begin = BeginChangeInput(
         app="shop",
         cause=change.cause,
         workflow_id="change.shop",
@@ -68,7 +68,9 @@ async def test_failed_migration_is_retried_with_running_revision(shop: ApiContex
 async def test_skips_retry_with_invalid_override(shop: ApiContext) -> None:
     await record_deployment(shop, request(**SCALE), "failed", 0)
     mistyped = build_retry_request(request(**SCALE), request(cause="retry", settings={"wbe.replicas": "2"}))
-    begin = BeginInput(app="shop", cause="retry", workflow_id="change.shop", run_id="mistyped", request=mistyped)
+    begin = BeginChangeInput(
+        app="shop", cause="retry", workflow_id="change.shop", run_id="mistyped", request=mistyped
+    )
     deployment, failure = (
         await shop.store.deployments.begin(begin),
         DeploymentFailure(code="InvalidInput", message="there is no wbe"),

@@ -5,7 +5,7 @@ from typing import Any, cast
 
 from temporalio.client import Client
 
-from api.runs.status import RunEnd, RunMonitor
+from api.runs.status import RunEnd, WorkflowRunMonitor
 from iarnet.store.base import Store
 
 
@@ -33,7 +33,7 @@ class RunEndingOnQuery:
 
 async def test_does_not_wait_for_query_that_races_with_run_end() -> None:
     run = RunEndingOnQuery()
-    runs = RunMonitor(client=cast(Client, run), store=cast(Store, run))
+    runs = WorkflowRunMonitor(client=cast(Client, run), store=cast(Store, run))
     async with asyncio.timeout(10):
         updates = [each async for each in runs.follow("change.shop", "1")]
     assert [each.result for each in updates if isinstance(each, RunEnd)] == ["done"]

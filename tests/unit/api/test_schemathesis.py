@@ -27,7 +27,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
 from tests.unit.api.conftest import DB, EDGES, TOKEN, TREE, WEB
 from tests.unit.api.stub_workflows import StubActivities, create_stub_worker
-from workers.converter import DATA_CONVERTER
+from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.embedded_server import find_temporal_binary
 from workers.temporal.search_attributes import SEARCH_ATTRIBUTE_TYPES
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from iarnet.builds import buildkit
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.connection import DockerEngineConnection
 
 MESSAGES = 5000
 
@@ -33,8 +33,8 @@ class FastStream:
 @pytest.fixture
 def stream(monkeypatch: pytest.MonkeyPatch) -> FastStream:
     response = FastStream()
-    monkeypatch.setattr(EngineConnection, "client", lambda self: None)
-    monkeypatch.setattr(buildkit, "open_stream", lambda *args, **kwargs: response)
+    monkeypatch.setattr(DockerEngineConnection, "client", lambda self: None)
+    monkeypatch.setattr(buildkit, "open_engine_stream", lambda *args, **kwargs: response)
     return response
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from iarnet.builds.context import (
     CONTEXT_DOCKERFILE,
-    copy_source_exceptions,
+    dockerignore_exceptions_for_copy,
     git_stub_files,
     parse_dockerignore,
     write_build_context,
@@ -78,6 +78,8 @@ def test_dockerfile_that_copies_env_gets_example_file(files: dict[str, bytes], c
 def test_generated_dockerfile_sources_override_dockerignore() -> None:
     dockerfile = 'FROM node AS pages\nCOPY ["web/package.json", "./"]\nCOPY web .\nFROM go\nCOPY . .\n'
     dockerfile += "COPY --from=pages /x /x\n"
-    assert copy_source_exceptions(dockerfile) == ["!web/package.json", "!web"]
-    ignored = DockerignoreMatcher([*parse_dockerignore("/web/\n/docs\n"), *copy_source_exceptions(dockerfile)])
+    assert dockerignore_exceptions_for_copy(dockerfile) == ["!web/package.json", "!web"]
+    ignored = DockerignoreMatcher(
+        [*parse_dockerignore("/web/\n/docs\n"), *dockerignore_exceptions_for_copy(dockerfile)]
+    )
     assert [ignored.is_ignored(path) for path in ("web/src/main.ts", "docs/x.md")] == [False, True]

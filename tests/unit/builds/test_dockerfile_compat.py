@@ -4,12 +4,14 @@ from contextlib import suppress
 
 import pytest
 
-from iarnet.builds.dockerfile_compat import StagePreamble, adapt_dockerfile, override_base_image
+from iarnet.builds.dockerfile_compat import DockerfileStagePreamble, adapt_dockerfile_for_engine, override_base_image
 from iarnet.errors import BuildFailed
 
 
-def adapted_text(source: str, preamble: StagePreamble | None = None, **base_images: str) -> str:
-    return adapt_dockerfile(source, where="Dockerfile", args={}, base_images=base_images, preamble=preamble).text
+def adapted_text(source: str, preamble: DockerfileStagePreamble | None = None, **base_images: str) -> str:
+    return adapt_dockerfile_for_engine(
+        source, where="Dockerfile", args={}, base_images=base_images, preamble=preamble
+    ).text
 
 
 @pytest.mark.parametrize("source", ["", "# nothing\n", "RUN x\n", 'FROM a\nRUN ["x\n\x00'])
@@ -129,7 +131,7 @@ def test_overrides_base_images(image: str, expected: str) -> None:
 
 
 def test_bases_and_arguments() -> None:
-    adapted = adapt_dockerfile(
+    adapted = adapt_dockerfile_for_engine(
         "ARG V=3 W\nARG IMAGE=python:${V}\nFROM $IMAGE AS one\nARG X=1\nFROM one AS two\nFROM scratch\n"
         "FROM ${NONE:-node}:20\nCOPY --from=tools /a /b\nCOPY --from=0 /a /b\nCOPY --from=TWO /a /b\n",
         where="Dockerfile",
@@ -142,7 +144,7 @@ def test_bases_and_arguments() -> None:
 
 
 def test_adds_preamble_to_each_stage() -> None:
-    preamble = StagePreamble("ca.pem", "/ca.pem", ("A", "B"))
+    preamble = DockerfileStagePreamble("ca.pem", "/ca.pem", ("A", "B"))
     assert adapted_text("FROM a AS b\nRUN x\nFROM b\nFROM scratch\n", preamble) == (
         "FROM a AS b\nCOPY ca.pem /ca.pem\nARG A=/ca.pem\nARG B=/ca.pem\nRUN x\n"
         "FROM b\nARG A=/ca.pem\nARG B=/ca.pem\nFROM scratch\nARG A=/ca.pem\nARG B=/ca.pem\n"

@@ -23,7 +23,7 @@ from api.app import create_app
 from api.context import ApiContext
 from iarnet.cli.main import app as program
 from iarnet.errors import AlreadyExists, NotFound
-from iarnet.models.activity_io import BeginInput
+from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, Revision
 from iarnet.models.component import CircuitBreakerLimits, Component, Port
@@ -189,7 +189,7 @@ async def _store_apps(store: Store) -> None:
         source = SourceSnapshot(app=name, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
         await store.revisions.save_source(source)
         await store.revisions.save_analysis(name, Analysis(tree=TREE, components=(web,)))
-    begin = BeginInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="first")
+    begin = BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="first")
     deployment = await store.deployments.begin(begin)
     await store.revisions.save(
         Revision(app="shop", number=1, commit=COMMIT, tree=TREE, components=(web,), created_at=datetime.now(UTC))

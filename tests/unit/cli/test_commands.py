@@ -13,7 +13,7 @@ from iarnet.cli import suggestions
 from iarnet.cli.arguments import is_app_name, parse_key_values, parse_replica_counts, to_repository_url
 from iarnet.cli.client import ApiClient
 from iarnet.cli.main import _program, app
-from iarnet.cli.output import prefix_component
+from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
 
 
@@ -434,9 +434,9 @@ def test_environment_disables_color_and_live_output(call):
 
 
 def test_component_prefix_is_not_repeated():
-    assert prefix_component("web", "exited with 3") == "web: exited with 3"
-    assert prefix_component("web", "web exited with 3") == "web exited with 3"
-    assert prefix_component("", "no capacity") == "no capacity"
+    assert prefix_with_component_name("web", "exited with 3") == "web: exited with 3"
+    assert prefix_with_component_name("web", "web exited with 3") == "web exited with 3"
+    assert prefix_with_component_name("", "no capacity") == "no capacity"
 
 
 def test_parses_key_values_and_replica_counts_strictly():

@@ -10,8 +10,8 @@ import uvicorn
 from fastapi import FastAPI
 from typer.testing import CliRunner
 
-from iarnet.cli.doctor.checks import run_checks
-from iarnet.cli.doctor.result import CheckContext
+from iarnet.cli.doctor.checks import run_doctor_checks
+from iarnet.cli.doctor.result import DoctorCheckContext
 from iarnet.cli.main import app as program
 from iarnet.config.settings import load_settings
 
@@ -24,8 +24,8 @@ def run_doctor(tmp_path, free_port):
         base |= {"temporal.port": 0, "temporal.ui_port": 0}
         keys = {key.replace("__", "."): value for key, value in flags.items()}
         settings = load_settings(None, {}, base | keys, cwd=tmp_path).settings
-        machine = CheckContext(settings, environ or dict(os.environ), running)
-        return {check.name: check for check in run_checks(machine)}
+        machine = DoctorCheckContext(settings, environ or dict(os.environ), running)
+        return {check.name: check for check in run_doctor_checks(machine)}
 
     return at
 
@@ -85,7 +85,7 @@ def test_failed_check_names_problem_and_fix(run_doctor, flags, name, message, fi
 def test_missing_provider_in_cluster_is_warning(run_doctor, tmp_path, monkeypatch):
     account = tmp_path / "token"
     account.write_text("t")
-    monkeypatch.setattr("workers.process.mode.SERVICE_ACCOUNT_TOKEN", account)
+    monkeypatch.setattr("workers.process.node_mode.SERVICE_ACCOUNT_TOKEN", account)
     pod = {**os.environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1"}
     found = run_doctor(environ=pod, docker__host="")
     assert (found["mode"].state, "providers add" in found["mode"].fix) == ("warn", True)

@@ -63,9 +63,9 @@ def test_adds_lists_replaces_and_removes_domain(call):
 def test_internal_ca_prints_browser_warning(call, monkeypatch):
     args = ("domains", "add", "own.localhost", "shop", "web", "--http-only")
     added = call(*args, "--json")
-    assert "iarnet authority" not in added.stderr
+    assert "iarnet ca" not in added.stderr
     monkeypatch.setattr(ApiClient, "post", lambda *_, **__: document(added) | {"certificate": "internal"})
-    assert "`iarnet authority > iarnet-ca.pem`" in call(*args).stderr
+    assert "`iarnet ca > iarnet-ca.pem`" in call(*args).stderr
     call("domains", "rm", "own.localhost", "--yes")
 
 

@@ -12,7 +12,7 @@ import pytest
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="respawning requires Linux")
 
-PROGRAM = "import os, signal, sys, time; from iarnet.cli.respawn import fork_supervised; fork_supervised(); "
+PROGRAM = "import os, signal, sys, time; from iarnet.cli.respawn import fork_with_respawn; fork_with_respawn(); "
 PRINT_PID = "print(os.getpid(), flush=True); "
 # A single long sleep would miss a signal that arrives just before it.
 SLEEPS = "[time.sleep(0.05) for _ in range(1200)]"

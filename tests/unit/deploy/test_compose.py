@@ -14,7 +14,7 @@ from compose_spec import PyCompose
 from iarnet.config.settings import Settings, load_settings
 from tests.contract import postgres
 from tests.e2e.topology import FILE, ROOT, load_compose_file
-from workers.process import mode, roles
+from workers.process import node_mode, roles
 from workers.temporal import embedded_server
 
 SERVICES = load_compose_file()["services"]
@@ -74,7 +74,7 @@ def settings_of(service: str, home: Path) -> Settings:
     """Load a service's settings as its container would. Raises `InvalidConfig` for invalid ones."""
     environ = {key: str(value) for key, value in SERVICES[service]["environment"].items()}
     [role] = SERVICES[service]["command"]
-    return roles.apply_role(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
+    return roles.apply_process_role(load_settings(None, {"HOME": str(home), **environ}, {}, cwd=home).settings, role)
 
 
 @pytest.mark.parametrize("service", ["api", "worker", "runner"])
@@ -87,7 +87,7 @@ def test_service_settings_are_valid(service: str, tmp_path: Path) -> None:
 def test_only_the_named_worker_claims_providers(tmp_path: Path) -> None:
     assert "IARNET_NODE_NAME" in SERVICES["worker"]["environment"]
     assert "IARNET_NODE_NAME" not in SERVICES["runner"]["environment"], "all of them would have the same"
-    assert [mode.can_own_providers(settings_of(service, tmp_path)) for service in ("worker", "runner")] == [
+    assert [node_mode.can_own_providers(settings_of(service, tmp_path)) for service in ("worker", "runner")] == [
         True,
         False,
     ]

@@ -35,7 +35,7 @@ class RecordingGateway(NoopGateway):
         self.unavailable = unavailable
         self.calls: list[str] = []
 
-    async def drain(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         self.calls.append(f"drain {instance}")
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
@@ -66,9 +66,9 @@ async def test_forwards_changes_only_to_affected_gateways() -> None:
         endpoint("outside", "there"),
     )
     gateway = create_composite([local, remote, other], *rows)
-    await gateway.drain("b", 1)
+    await gateway.drain_endpoint("b", 1)
     assert (local.calls, remote.calls, other.calls) == ([], ["drain b"], [])
-    await asyncio.gather(gateway.drain("outside", 1), gateway.drain("gone", 1))
+    await asyncio.gather(gateway.drain_endpoint("outside", 1), gateway.drain_endpoint("gone", 1))
     assert (local.calls, remote.calls, other.calls) == (["drain outside"], ["drain b", "drain outside"], [])
     await gateway.refresh("shop")
     assert (local.calls[-1], remote.calls[-1], other.calls) == ("refresh shop", "refresh shop", [])

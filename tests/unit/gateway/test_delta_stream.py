@@ -16,10 +16,10 @@ from iarnet.gateway.envoy.config.resources import (
 )
 from iarnet.gateway.envoy.xds.delta_stream import (
     DeltaXdsStream,
-    ResourceBatch,
     SerializedResources,
     XdsRequestResult,
-    serialize_resources,
+    XdsResourceBatch,
+    serialize_xds_resources,
 )
 
 CLUSTER_NAME, LISTENER_NAME = "shop/api", "shop/listener"
@@ -34,7 +34,7 @@ def desired(change: str = "", *, kind: str = "", check: int = 0) -> SerializedRe
     def text(resource_type: str) -> str:
         return change if resource_type == kind else ""
 
-    return serialize_resources(
+    return serialize_xds_resources(
         {
             CLUSTER_TYPE: {
                 CLUSTER_NAME: Cluster(
@@ -233,7 +233,7 @@ def test_skipped_resource_is_resent_only_after_retry() -> None:
 def test_resends_jointly_rejected_resources_one_by_one() -> None:
     """Only a resource that is rejected on its own is skipped."""
     names = [f"shop/{n}" for n in range(3)]
-    target = serialize_resources({LISTENER_TYPE: {name: Listener(name=name) for name in names}})
+    target = serialize_xds_resources({LISTENER_TYPE: {name: Listener(name=name) for name in names}})
     stream = DeltaXdsStream()
     envoy = FakeEnvoy(stream)
     received = []
@@ -355,7 +355,7 @@ def test_rejected_upgrade_keeps_initial_cluster() -> None:
 
 def test_skipping_listener_skips_its_routes_and_secrets() -> None:
     listener = "@https/listener"
-    target = serialize_resources(
+    target = serialize_xds_resources(
         {
             LISTENER_TYPE: {listener: Listener(name=listener)},
             ROUTES_TYPE: {f"{listener}#a": RouteConfiguration(name="a")},
@@ -368,7 +368,7 @@ def test_skipping_listener_skips_its_routes_and_secrets() -> None:
     assert response
     envoy.reject(response)
     assert not stream.is_in_sync("@https", target)
-    stream.skip_batch(ResourceBatch("@https", LISTENER_TYPE, {listener: None}))
+    stream.skip_batch(XdsResourceBatch("@https", LISTENER_TYPE, {listener: None}))
     assert stream.is_in_sync("@https", target)
     assert stream.skipped_resources("@https")
     stream.retry_skipped("@https")

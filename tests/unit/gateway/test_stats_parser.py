@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 
 from iarnet.gateway.envoy.stats.parser import (
-    SampleWindow,
     TrafficCounters,
+    TrafficSampleWindow,
     parse_traffic_counters,
     to_service_traffic,
     traffic_stat_names,
@@ -45,7 +45,7 @@ def make_counters(*bins: tuple[float, float, int], **counts: int) -> TrafficCoun
 
 
 def recent(after: TrafficCounters, before: TrafficCounters | None = None, over_s: float = 10) -> RecentTraffic:
-    window = SampleWindow()
+    window = TrafficSampleWindow()
     window.add_sample(0, {API: before} if before else {})
     result = window.recent(over_s, API, after)
     assert result
@@ -111,8 +111,8 @@ def test_interpolates_quantiles_within_bin() -> None:
 
 
 def test_reports_no_rates_without_data() -> None:
-    assert SampleWindow().recent(10, API, make_counters(**{"2xx": 5})) is None
-    window = SampleWindow()
+    assert TrafficSampleWindow().recent(10, API, make_counters(**{"2xx": 5})) is None
+    window = TrafficSampleWindow()
     window.add_sample(0, {})
     assert window.recent(1, API, make_counters(**{"2xx": 5})) is None, "the window is too short"
     idle = recent(make_counters((1, 2, 9), **{"2xx": 5}), make_counters(**{"2xx": 5}))
@@ -120,7 +120,7 @@ def test_reports_no_rates_without_data() -> None:
 
 
 def test_window_keeps_only_recent_samples() -> None:
-    window = SampleWindow()
+    window = TrafficSampleWindow()
     for second in range(0, 150, 15):
         window.add_sample(second, {API: make_counters(**{"2xx": second})})
     result = window.recent(140, API, make_counters(**{"2xx": 140}))

@@ -3,7 +3,7 @@
 from typing import Any
 
 from iarnet.gateway.envoy.config.resources import build_xds_resources
-from iarnet.gateway.envoy.config.virtual_hosts import AppResources, IngressConfig, VirtualHostBuilder
+from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources, IngressConfig, VirtualHostBuilder
 from iarnet.models.domains import Domain
 from iarnet.models.traffic import Route, RouteBackend
 from tests.unit.gateway.backends import endpoint, service
@@ -15,7 +15,7 @@ def make_builder(*routes: Route, port: int = 0) -> VirtualHostBuilder:
     """Return a builder with one domain, which was added for `port` of a component that has these routes."""
     services = [service("api"), service("canary", 8081)]
     endpoints = [endpoint("api"), endpoint("canary", "127.0.1.2")]
-    app_resources = AppResources(
+    app_resources = AppXdsResources(
         services, build_xds_resources(services, endpoints, routes, publish_address="127.0.0.2", has_domains=True)
     )
     domain = Domain(host=HOST, app="shop", component="api", port=port, certificate="none")

@@ -8,15 +8,15 @@ from iarnet.gateway.envoy.xds.delta_stream import (
     DeltaXdsStream,
     SerializedResources,
     XdsRequestResult,
-    serialize_resources,
+    serialize_xds_resources,
 )
-from iarnet.gateway.envoy.xds.outbox import XdsResponseQueue
+from iarnet.gateway.envoy.xds.response_queue import XdsResponseQueue
 
 APPS = ("blog", "shop")
 
 
 def desired(app: str) -> SerializedResources:
-    return serialize_resources({CLUSTER_TYPE: {f"{app}/api": Cluster(name=f"{app}/api")}})
+    return serialize_xds_resources({CLUSTER_TYPE: {f"{app}/api": Cluster(name=f"{app}/api")}})
 
 
 def initialized_stream() -> DeltaXdsStream:

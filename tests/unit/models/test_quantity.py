@@ -1,6 +1,6 @@
 import pytest
 
-from iarnet.models.quantity import format_millis, format_size, parse_millis, parse_size
+from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
 
 
 @pytest.mark.parametrize(
@@ -33,7 +33,7 @@ def test_rejects_invalid_size(text):
 @pytest.mark.parametrize("text", ["", "-1", "two", "1.5x", "1e3", "nan", "9" * 400, True, None])
 def test_rejects_invalid_core_count(text):
     with pytest.raises(ValueError, match=r"must be a number|too large"):
-        parse_millis(text)
+        parse_milli_units(text)
 
 
 @pytest.mark.parametrize(
@@ -57,11 +57,11 @@ def test_sizes(text, size):
 
 @pytest.mark.parametrize(("text", "millis"), [("8", 8000), ("0.5", 500), ("250m", 250), (2, 2000), (0.1, 100)])
 def test_cores(text, millis):
-    assert parse_millis(text) == millis
+    assert parse_milli_units(text) == millis
 
 
 def test_formatting_round_trips():
     assert [format_size(n) for n in (0, 100, 1024, 1536 * 1024, 16 * 1024**3)] == ["0", "100", "1Ki", "1.5Mi", "16Gi"]
     assert [format_size(n) for n in (1000, 100_000_000, 1_600_000)] == ["1k", "100M", "1600k"]
-    assert [format_millis(n) for n in (0, 250, 8000, 1500)] == ["0", "0.25", "8", "1.5"]
-    assert all(parse_millis(format_millis(n)) == n for n in range(3000))
+    assert [format_milli_units(n) for n in (0, 250, 8000, 1500)] == ["0", "0.25", "8", "1.5"]
+    assert all(parse_milli_units(format_milli_units(n)) == n for n in range(3000))

@@ -14,7 +14,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
-from iarnet.monitoring.base import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, EXPECTED_RESTART_EVENTS
+from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, EXPECTED_RESTART_EVENTS
 from iarnet.monitoring.provider_monitor import ProviderMonitor, filter_unexpected_events, merge_event_batches
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.store.sql import SqlStore

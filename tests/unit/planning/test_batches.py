@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.models.plan import Operation, OperationKind
-from iarnet.planning.batches import MIN_BATCH_SIZE, group_into_batches
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE, group_into_batches
 from tests.hypothesis_settings import search_settings
 
 

@@ -9,8 +9,13 @@ from iarnet.models.app import Revision
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
 from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec
-from iarnet.planning.desired import build_instance_specs, qualify_component, validate_component, with_build_args
-from iarnet.providers.docker.spec import rewrite_fixed_addresses
+from iarnet.planning.desired_state import (
+    build_instance_specs,
+    scope_component_to_app,
+    validate_component,
+    with_build_args,
+)
+from iarnet.providers.docker.container_spec import rewrite_fixed_addresses
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 DB = Component(name="db", kind="database", image="a", aliases=("my_db", "172.20.0.2"))
@@ -63,7 +68,9 @@ def test_file_without_content_is_rejected() -> None:
 
 def test_generated_secrets_in_env_and_files_are_scoped_to_app() -> None:
     file = ContainerFile(name="password", path="/run/secrets/password", secret="keys/password")
-    component = qualify_component("shop", web(files=(file,), env=({"name": "KEY", "secret": "keys/password"},)), ())
+    component = scope_component_to_app(
+        "shop", web(files=(file,), env=({"name": "KEY", "secret": "keys/password"},)), ()
+    )
     assert component.files[0].secret == component.env[0].secret != "keys/password"
 
 

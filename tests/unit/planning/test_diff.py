@@ -13,7 +13,7 @@ from iarnet.models.edge import Edge
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import Operation
-from iarnet.planning.diff import DesiredInstance, DiffInput, diff_instances
+from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 
 
 def spec(component: str, revision: int = 1, image: str = "a", replica: int = 0, **fields: object) -> InstanceSpec:
@@ -63,7 +63,7 @@ def test_force_replace_replaces_unchanged_instance() -> None:
     done = running(spec("migrate", kind="job"), state="exited", exit_code=0)
     desired = [DesiredInstance(new, "p"), DesiredInstance(spec("migrate", 2, kind="job"), "p")]
     operations, kept = diff_instances(
-        DiffInput(desired=desired, actual=[running(old), done], force_replace={"web", "migrate"})
+        InstanceDiffInput(desired=desired, actual=[running(old), done], force_replace={"web", "migrate"})
     )
     assert ids(operations) == ["deploy.web.0", "commit", f"remove.{old.name}"]
     assert op(operations, "deploy.web.0").reason == "a dependency's address changed"
@@ -72,7 +72,7 @@ def test_force_replace_replaces_unchanged_instance() -> None:
 
 def test_keeps_unchanged_instances_of_any_revision() -> None:
     old, new = spec("web", 1), spec("web", 2)
-    operations, kept = diff_instances(DiffInput(desired=[DesiredInstance(new, "p")], actual=[running(old)]))
+    operations, kept = diff_instances(InstanceDiffInput(desired=[DesiredInstance(new, "p")], actual=[running(old)]))
     assert operations == ()
     assert [k.instance for k in kept] == [old.name]
 
@@ -80,13 +80,15 @@ def test_keeps_unchanged_instances_of_any_revision() -> None:
 def test_awaits_unconfirmed_instance_before_removing_old_one() -> None:
     old, unconfirmed = spec("web", 1), spec("web", 2, image="b")
     operations, kept = diff_instances(
-        DiffInput(desired=[DesiredInstance(unconfirmed, "p")], actual=[running(old), running(unconfirmed, epoch=5)])
+        InstanceDiffInput(
+            desired=[DesiredInstance(unconfirmed, "p")], actual=[running(old), running(unconfirmed, epoch=5)]
+        )
     )
     assert ids(operations) == ["deploy.web.0", "commit", f"remove.{old.name}"]
     assert op(operations, f"remove.{old.name}").after == ("commit",)
     assert op(operations, "deploy.web.0").reason == "started by an earlier attempt"
     assert kept == ()
-    state = DiffInput(
+    state = InstanceDiffInput(
         desired=[DesiredInstance(unconfirmed, "p")],
         actual=[running(old), running(unconfirmed, epoch=5)],
         last_successful_epoch=5,
@@ -97,7 +99,7 @@ def test_awaits_unconfirmed_instance_before_removing_old_one() -> None:
 def test_unconfirmed_instance_keeps_its_name_in_later_revision() -> None:
     unconfirmed = spec("web", 2)
     operations, _ = diff_instances(
-        DiffInput(desired=[DesiredInstance(spec("web", 3), "p")], actual=[running(unconfirmed, epoch=5)])
+        InstanceDiffInput(desired=[DesiredInstance(spec("web", 3), "p")], actual=[running(unconfirmed, epoch=5)])
     )
     assert [(o.id, o.instance) for o in operations] == [("deploy.web.0", unconfirmed.name)]
     assert operations[0].spec
@@ -109,7 +111,7 @@ def test_lost_instance_is_adopted_under_its_name() -> None:
     known = [spec("web"), spec("migrate", kind="job"), spec("gone")]
     desired = [DesiredInstance(spec("web", 3), "p"), DesiredInstance(spec("migrate", 3, kind="job"), "p")]
     operations, kept = diff_instances(
-        DiffInput(desired=desired, actual=[running(s, state="lost") for s in known], last_successful_epoch=5)
+        InstanceDiffInput(desired=desired, actual=[running(s, state="lost") for s in known], last_successful_epoch=5)
     )
     assert [(o.id, o.instance) for o in operations if o.kind == "deploy"] == [
         ("deploy.web.0", known[0].name),
@@ -123,7 +125,7 @@ def test_lost_instance_is_adopted_under_its_name() -> None:
 def test_dependents_wait_for_running_job() -> None:
     job, web = spec("migrate", kind="job"), spec("web")
     edges = [Edge(from_="web", to="migrate", condition="completed")]
-    state = DiffInput(
+    state = InstanceDiffInput(
         desired=[DesiredInstance(job, "p"), DesiredInstance(web, "p")], actual=[running(job, epoch=5)], edges=edges
     )
     operations, _ = diff_instances(state)
@@ -133,7 +135,9 @@ def test_dependents_wait_for_running_job() -> None:
 
 def test_removes_old_instances_after_all_new_ones_are_ready() -> None:
     desired = [DesiredInstance(spec("web", 2, "b"), "p"), DesiredInstance(spec("other", 2, "b"), "p")]
-    operations, _ = diff_instances(DiffInput(desired=desired, actual=[running(spec("web")), running(spec("gone"))]))
+    operations, _ = diff_instances(
+        InstanceDiffInput(desired=desired, actual=[running(spec("web")), running(spec("gone"))])
+    )
     assert op(operations, "commit").after == ("deploy.web.0", "deploy.other.0")
     assert op(operations, "remove.iarnet-app-web-r1-0").after == ("commit",)
     assert op(operations, "remove.iarnet-app-gone-r1-0").after == ("commit",)
@@ -147,7 +151,7 @@ def test_rollback_removes_in_reverse_order() -> None:
     old = [spec("db", volumes=volumes), spec("api"), spec("web")]
     new = [spec("db", 2, "b", volumes=volumes), spec("api", 2, "b"), spec("web", 2, "b")]
     operations, kept = diff_instances(
-        DiffInput(
+        InstanceDiffInput(
             desired=[DesiredInstance(s, "p") for s in old],
             actual=[running(s) for s in (*old[1:], *new)],
             edges=edges,
@@ -164,7 +168,7 @@ def test_finished_job_does_not_block_replacement_and_stays_until_commit() -> Non
     volumes = (Volume(name="data", path="/data"),)
     done = running(spec("migrate", kind="job", volumes=volumes), state="exited", exit_code=0)
     desired = [DesiredInstance(spec("migrate", 2, "b", kind="job", volumes=volumes), "p")]
-    operations, _ = diff_instances(DiffInput(desired=desired, actual=[done]))
+    operations, _ = diff_instances(InstanceDiffInput(desired=desired, actual=[done]))
     assert ids(operations) == ["deploy.migrate.0", "commit", f"remove.{done.name}"]
 
 
@@ -172,7 +176,7 @@ def test_host_port_holder_is_removed_first_but_after_build() -> None:
     ports = (PortBinding(port=80, host_port=8080),)
     build = BuildRequest(app="app", component="web", tree="t", build=BuildSpec(), image="b")
     operations, _ = diff_instances(
-        DiffInput(
+        InstanceDiffInput(
             desired=[DesiredInstance(spec("web", 2, "b", ports=ports), "p", build)],
             actual=[running(spec("web", ports=ports))],
         )
@@ -184,7 +188,7 @@ def test_host_port_holder_is_removed_first_but_after_build() -> None:
 def test_a_volume_has_one_writer() -> None:
     volumes = (Volume(name="data", path="/data"),)
     operations, _ = diff_instances(
-        DiffInput(
+        InstanceDiffInput(
             desired=[DesiredInstance(spec("db", 2, "b", volumes=volumes), "p")],
             actual=[running(spec("db", volumes=volumes))],
         )
@@ -198,7 +202,7 @@ def test_started_is_earlier_than_healthy() -> None:
         Edge(from_="api", to="db", condition="healthy"),
     ]
     desired = [DesiredInstance(spec(name), "p") for name in ("db", "web", "api")]
-    operations, _ = diff_instances(DiffInput(desired=desired, actual=[], edges=edges))
+    operations, _ = diff_instances(InstanceDiffInput(desired=desired, actual=[], edges=edges))
     assert op(operations, "deploy.db.0").until == "started"
     assert op(operations, "deploy.web.0").after == ("deploy.db.0",)
     assert op(operations, "deploy.api.0").after == ("ready.db.0",)
@@ -207,12 +211,12 @@ def test_started_is_earlier_than_healthy() -> None:
 def test_successful_job_is_not_rerun() -> None:
     job = spec("migrate", kind="job")
     operations, kept = diff_instances(
-        DiffInput(desired=[DesiredInstance(job, "p")], actual=[running(job, state="exited", exit_code=0)])
+        InstanceDiffInput(desired=[DesiredInstance(job, "p")], actual=[running(job, state="exited", exit_code=0)])
     )
     assert operations == ()
     assert kept
     operations, _ = diff_instances(
-        DiffInput(desired=[DesiredInstance(job, "p")], actual=[running(job, state="exited", exit_code=1)])
+        InstanceDiffInput(desired=[DesiredInstance(job, "p")], actual=[running(job, state="exited", exit_code=1)])
     )
     assert op(operations, "deploy.migrate.0").until == "completed"
 
@@ -220,9 +224,9 @@ def test_successful_job_is_not_rerun() -> None:
 def test_scale_down_keeps_responsive_instance() -> None:
     two = [running(spec("web", replica=replica)) for replica in (0, 1)]
     one = [DesiredInstance(spec("web", 2), "p")]
-    operations, _ = diff_instances(DiffInput(desired=one, actual=two, suspended={two[1].name}))
+    operations, _ = diff_instances(InstanceDiffInput(desired=one, actual=two, suspended={two[1].name}))
     assert ids(operations) == ["remove.iarnet-app-web-r1-1"]
-    operations, kept = diff_instances(DiffInput(desired=one, actual=two, suspended={two[0].name}))
+    operations, kept = diff_instances(InstanceDiffInput(desired=one, actual=two, suspended={two[0].name}))
     assert (op(operations, "deploy.web.0").reason, kept) == ("not responding", ())
     assert op(operations, "commit").after == ("deploy.web.0",)
     assert all(op(operations, f"remove.{instance.name}").after == ("commit",) for instance in two)
@@ -231,7 +235,7 @@ def test_scale_down_keeps_responsive_instance() -> None:
 def test_stop_removes_dependents_first() -> None:
     edges = [Edge(from_="web", to="api"), Edge(from_="api", to="db")]
     actual = [running(spec(name)) for name in ("db", "api", "web")]
-    operations, _ = diff_instances(DiffInput(desired=[], actual=actual, old_edges=edges, release={"p": ()}))
+    operations, _ = diff_instances(InstanceDiffInput(desired=[], actual=actual, old_edges=edges, release={"p": ()}))
     order = list(TopologicalSorter({o.id: o.after for o in operations}).static_order())
     assert order == [
         "remove.iarnet-app-web-r1-0",
@@ -243,7 +247,7 @@ def test_stop_removes_dependents_first() -> None:
 
 def test_an_unreachable_provider_is_not_called() -> None:
     operations, _ = diff_instances(
-        DiffInput(
+        InstanceDiffInput(
             desired=[DesiredInstance(spec("web", 2), "q")], actual=[running(spec("web"), "p")], unreachable={"p"}
         )
     )
@@ -253,7 +257,7 @@ def test_an_unreachable_provider_is_not_called() -> None:
 def test_scope_leaves_other_components_unchanged() -> None:
     desired = [DesiredInstance(spec("web", 2, "b"), "p")]
     actual = [running(spec("web")), running(spec("api"))]
-    operations, kept = diff_instances(DiffInput(desired=desired, actual=actual, scope={"web"}))
+    operations, kept = diff_instances(InstanceDiffInput(desired=desired, actual=actual, scope={"web"}))
     assert {o.component for o in operations} == {"web", ""}, "the commit operation has no component"
     assert [k.component for k in kept] == ["api"]
 
@@ -266,7 +270,7 @@ class Release:
     """A change from the instances `before` to those that `state` desires."""
 
     before: list[DesiredInstance]
-    state: DiffInput
+    state: InstanceDiffInput
 
 
 @st.composite
@@ -305,14 +309,16 @@ def releases(draw: st.DrawFn) -> Release:
     suspended = [i.name for i in actual if draw(st.booleans())]
     return Release(
         before,
-        DiffInput(desired=desired, actual=actual, edges=some_edges(), old_edges=some_edges(), suspended=suspended),
+        InstanceDiffInput(
+            desired=desired, actual=actual, edges=some_edges(), old_edges=some_edges(), suspended=suspended
+        ),
     )
 
 
 class PlanSimulation:
     """Simulates up to `steps` operations of a plan in a random valid order."""
 
-    def __init__(self, state: DiffInput, rng: random.Random, steps: int = 1000) -> None:
+    def __init__(self, state: InstanceDiffInput, rng: random.Random, steps: int = 1000) -> None:
         self.operations, self.kept = diff_instances(state)
         self._by_id = {o.id: o for o in self.operations}
         assert len(self._by_id) == len(self.operations)
@@ -359,7 +365,7 @@ def summarize(desired: Sequence[DesiredInstance]) -> list[tuple[str, int, str, s
     return sorted((w.spec.component, w.spec.replica, w.provider_id, w.spec.spec_hash) for w in desired)
 
 
-def assert_no_downtime(simulation: PlanSimulation, state: DiffInput) -> None:
+def assert_no_downtime(simulation: PlanSimulation, state: InstanceDiffInput) -> None:
     """Assert that a desired component that was responsive has a healthy instance at every step of every order.
 
     The worst case is when its removals have started and only their prerequisites are done. Components whose instances
@@ -391,7 +397,7 @@ def test_last_healthy_instance_is_never_removed_first(release: Release) -> None:
 @given(releases(), st.randoms(use_true_random=False), st.integers(0, 30))
 def test_rollback_from_any_step_restores_previous_state(release: Release, rng: random.Random, steps: int) -> None:
     forward = PlanSimulation(release.state, rng, steps)
-    rollback = DiffInput(
+    rollback = InstanceDiffInput(
         desired=release.before,
         actual=list(forward.instances.values()),
         edges=release.state.old_edges,

@@ -12,7 +12,7 @@ from iarnet.models.traffic import PortProtocol, ServedPort, Service
 from iarnet.planning.gateway_ports import (
     MAX_GATEWAY_ADDRESSES,
     GatewayPortsDiff,
-    add_serve_operations,
+    add_gateway_listener_operations,
     assign_gateway_ports,
 )
 
@@ -75,7 +75,7 @@ def test_limits_apply_to_each_port() -> None:
 
 def test_changed_health_check_updates_listener() -> None:
     changed = WEB.model_copy(update={"health": HealthCheck(path="/health")})
-    plan = add_serve_operations([], {"p": GatewayPortsDiff(before=(WEB,), after=(changed,))})
+    plan = add_gateway_listener_operations([], {"p": GatewayPortsDiff(before=(WEB,), after=(changed,))})
     assert [(op.id, op.serves) for op in plan] == [("serve.p", (changed,))]
 
 
@@ -165,7 +165,7 @@ def test_listeners_never_conflict(changes: list[dict[str, dict[int, PortProtocol
         components = [component(n, *(Port(port=p, protocol=how) for p, how in ps.items())) for n, ps in app.items()]
         after, notes = assign_gateway_ports(components, {}, before, 1)
         assert {*address_indexes(after)} == {*app} - {note.split()[0] for note in notes}
-        operations = add_serve_operations([], {"p": GatewayPortsDiff(before, after)})
+        operations = add_gateway_listener_operations([], {"p": GatewayPortsDiff(before, after)})
         for each in operations:
             where = {"app": "shop", "provider_id": "p", "subnet": "10.210.8.0/26"}
             services = [Service(**dict(s), **where, address=f"10.210.{s.address_index}.1") for s in each.serves]
@@ -192,7 +192,9 @@ def test_privileged_port_is_not_served() -> None:
 
 
 def test_addresses_open_before_anything_starts() -> None:
-    plan = add_serve_operations([deploy("web"), deploy("far", "q")], {"p": GatewayPortsDiff(after=(WEB, DB))})
+    plan = add_gateway_listener_operations(
+        [deploy("web"), deploy("far", "q")], {"p": GatewayPortsDiff(after=(WEB, DB))}
+    )
     assert plan[0].kind == "serve"
     assert plan[0].serves == (WEB, DB)
     assert after(plan, "deploy.web") == ("serve.p",)
@@ -201,11 +203,14 @@ def test_addresses_open_before_anything_starts() -> None:
 
 def test_unchanged_listeners_need_no_operation() -> None:
     operations = (deploy("web"),)
-    assert add_serve_operations(operations, {"p": GatewayPortsDiff(before=(WEB,), after=(WEB,))}) == operations
+    assert (
+        add_gateway_listener_operations(operations, {"p": GatewayPortsDiff(before=(WEB,), after=(WEB,))})
+        == operations
+    )
 
 
 def test_listener_closes_after_last_instance_is_removed() -> None:
-    plan = add_serve_operations(
+    plan = add_gateway_listener_operations(
         [deploy("web"), remove("db")], {"p": GatewayPortsDiff(before=(WEB, DB), after=(WEB,))}
     )
     assert [op.id for op in plan] == ["deploy.web", "remove.db", "close.p"]
@@ -214,7 +219,9 @@ def test_listener_closes_after_last_instance_is_removed() -> None:
 
 
 def test_outgoing_listener_stays_open_until_removal() -> None:
-    plan = add_serve_operations([deploy("api"), remove("db")], {"p": GatewayPortsDiff(before=(DB,), after=(API,))})
+    plan = add_gateway_listener_operations(
+        [deploy("api"), remove("db")], {"p": GatewayPortsDiff(before=(DB,), after=(API,))}
+    )
     assert [op.id for op in plan] == ["serve.p", "deploy.api", "remove.db", "close.p"]
     assert plan[0].serves == (API, DB)
     assert plan[-1].serves == (API,)
@@ -222,18 +229,18 @@ def test_outgoing_listener_stays_open_until_removal() -> None:
 
 def test_changed_host_port_moves_immediately() -> None:
     moved = WEB.model_copy(update={"host_port": 20001})
-    plan = add_serve_operations([], {"p": GatewayPortsDiff(before=(WEB,), after=(moved,))})
+    plan = add_gateway_listener_operations([], {"p": GatewayPortsDiff(before=(WEB,), after=(moved,))})
     assert [(op.id, op.serves) for op in plan] == [("serve.p", (moved,))]
 
 
 def test_a_network_is_removed_after_its_addresses_are_closed() -> None:
     release = Operation(id="release.p", kind="release", provider_id="p", after=("remove.web",))
-    plan = add_serve_operations([remove("web"), release], {"p": GatewayPortsDiff(before=(WEB,))})
+    plan = add_gateway_listener_operations([remove("web"), release], {"p": GatewayPortsDiff(before=(WEB,))})
     assert "close.p" in after(plan, "release.p")
 
 
 def test_admits_kept_instances_to_new_gateway() -> None:
-    plan = add_serve_operations(
+    plan = add_gateway_listener_operations(
         [], {"p": GatewayPortsDiff(before=(WEB,), after=(WEB,), admits=("iarnet-shop-web-r1-0",))}
     )
     assert [(op.kind, op.admits) for op in plan] == [("serve", ("iarnet-shop-web-r1-0",))]

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.errors import DependencyCycle, InvalidInput
 from iarnet.models.edge import Edge
-from iarnet.planning.graph import connected_groups, dependency_closure, topological_order
+from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure, topological_order
 
 EDGES = [Edge(from_="web", to="api"), Edge(from_="api", to="db")]
 
@@ -31,5 +31,5 @@ def test_unknown_component_error_lists_known_ones() -> None:
 
 
 def test_groups_connected_components() -> None:
-    found = connected_groups(["web", "api", "db", "other"], EDGES)
+    found = connected_component_groups(["web", "api", "db", "other"], EDGES)
     assert sorted(sorted(g) for g in found) == [["api", "db", "web"], ["other"]]

@@ -3,7 +3,7 @@
 from iarnet.models.component import Volume
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
-from iarnet.planning.irreversible import find_irreversible_effects, find_stranded_instances
+from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
 
 
 def deploy(component: str, kind: str = "web", *volumes: Volume) -> Operation:
@@ -66,7 +66,7 @@ def test_volume_deletion_is_irreversible() -> None:
 
 
 def test_instances_on_unreachable_provider_are_stranded() -> None:
-    found = find_stranded_instances((running("web"), running("api", "q")), {"q"})
+    found = find_unremovable_instances((running("web"), running("api", "q")), {"q"})
     assert [each.description for each in found] == [
         "iarnet-app-api-r1-0 on q (until the provider is reachable again)"
     ]

@@ -14,8 +14,8 @@ from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import ServedPort
-from iarnet.planning.diff import DesiredInstance, DiffInput, diff_instances
-from iarnet.planning.gateway_ports import GatewayPortsDiff, add_serve_operations
+from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
+from iarnet.planning.gateway_ports import GatewayPortsDiff, add_gateway_listener_operations
 from iarnet.planning.plan_notes import port_handover_notes
 
 NAMES = ["a", "b", "c"]
@@ -87,9 +87,9 @@ class SimulatedHost:
 
     def plan(self, release: Release, edges: Sequence[Edge], **fields: Any) -> tuple[Operation, ...]:
         actual = list(self.instances.values())
-        state = DiffInput(desired=release.desired, actual=actual, edges=edges, old_edges=self.edges, **fields)
+        state = InstanceDiffInput(desired=release.desired, actual=actual, edges=edges, old_edges=self.edges, **fields)
         port_diffs = {p: GatewayPortsDiff(self.serves[p], release.served(p)) for p in PROVIDERS}
-        return add_serve_operations(diff_instances(state)[0], port_diffs, actual)
+        return add_gateway_listener_operations(diff_instances(state)[0], port_diffs, actual)
 
     def execute(self, operations: Sequence[Operation], rng: random.Random, steps: int = 1000) -> None:
         by_id = {op.id: op for op in operations}

@@ -6,8 +6,8 @@ from iarnet.models.component import BuildSpec, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import Instance
-from iarnet.planning.diff import DesiredInstance, DiffInput, diff_instances
-from iarnet.planning.pulls import add_pull_operations
+from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
+from iarnet.planning.image_pulls import add_image_pull_operations
 from tests.unit.planning.test_diff import running, spec
 
 DATA = (Volume(name="data", path="/data"),)
@@ -18,8 +18,8 @@ def plan_dependencies(
     *wanted: DesiredInstance, actual: Sequence[Instance] = (), builders: Sequence[str] = ()
 ) -> dict[str, set[str]]:
     edges = NEEDS if len(wanted) > 1 else ()
-    operations, _ = diff_instances(DiffInput(desired=wanted, actual=actual, edges=edges))
-    return {op.id: {*op.after} for op in add_pull_operations(operations, actual, builders)}
+    operations, _ = diff_instances(InstanceDiffInput(desired=wanted, actual=actual, edges=edges))
+    return {op.id: {*op.after} for op in add_image_pull_operations(operations, actual, builders)}
 
 
 def test_pulls_image_while_instance_waits() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.models.component import Component, Volume
-from iarnet.planning.volumes import preserve_volume_owners
+from iarnet.planning.volume_ownership import preserve_volume_owners
 
 PG = Volume(name="pg", path="/data")
 

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.models.instance import ListeningSocket
-from iarnet.providers.docker.probe import parse_listeners
+from iarnet.providers.docker.probe import parse_listening_sockets
 
 HEADING = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"
 
@@ -26,10 +26,10 @@ def row(address: str, state: str = "0A") -> str:
     ],
 )
 def test_parses_addresses(address: str, expected: ListeningSocket) -> None:
-    assert parse_listeners(HEADING + row(address)) == (expected,)
+    assert parse_listening_sockets(HEADING + row(address)) == (expected,)
 
 
 def test_returns_each_listening_socket_once() -> None:
     table = HEADING + row("00000000:0050", "01") + row("00000000:0051") + HEADING + row("00000000:0051")
-    assert parse_listeners(table) == (ListeningSocket(port=81),)
-    assert parse_listeners("") == parse_listeners(HEADING) == ()
+    assert parse_listening_sockets(table) == (ListeningSocket(port=81),)
+    assert parse_listening_sockets("") == parse_listening_sockets(HEADING) == ()

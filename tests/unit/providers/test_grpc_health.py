@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from iarnet.docker_engine.client import EngineClient
-from iarnet.docker_engine.connection import EngineConnection
+from iarnet.docker_engine.client import DockerEngineClient
+from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
 from iarnet.providers.docker.probe import ContainerProber
@@ -50,7 +50,7 @@ async def test_reports_serving_status(
 
 async def test_container_prober_uses_grpc_check(server: tuple[HealthServer, int]) -> None:
     health, port = server
-    prober = ContainerProber(EngineClient(EngineConnection("unix:///nowhere/docker.sock")))
+    prober = ContainerProber(DockerEngineClient(DockerEngineConnection("unix:///nowhere/docker.sock")))
     fields = {"app": "shop", "component": "api", "provider_id": "local", "revision": 1, "spec_hash": "x"}
     instance = Instance(**fields, name="iarnet-shop-api-r1-0", state="running", address="127.0.0.1")
     check = HealthCheck(type="grpc", port=port, timeout_s=10)

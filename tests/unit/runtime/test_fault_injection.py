@@ -13,7 +13,7 @@ from iarnet.runtime import fault_injection
 
 ROOT = Path(fault_injection.__file__).parents[2]
 PACKAGES = ("iarnet", "activities", "api", "workers", "workflows")
-FAULT_POINT_CALL = re.compile(r'crash_if_armed\("([^"]+)"\)')
+FAULT_POINT_CALL = re.compile(r'crash_if_fault_armed\("([^"]+)"\)')
 ACTIVITY_DEFINITION = re.compile(r"@activity\.defn\s+async def (\w+)")
 
 
@@ -40,13 +40,13 @@ def test_a_point_kills_once_and_only_where_it_is_armed(tmp_path: Path) -> None:
 def test_faults_are_disabled_by_default(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "app.created").touch()
-    fault_injection.crash_if_armed("app.created")
+    fault_injection.crash_if_fault_armed("app.created")
     assert (tmp_path / "app.created").exists()
 
 
 def _run_through_point(directory: Path, point: str) -> int:
     program = (
-        "from iarnet.runtime.fault_injection import crash_if_armed, enable_faults; "
-        f"enable_faults({str(directory)!r}); crash_if_armed({point!r})"
+        "from iarnet.runtime.fault_injection import crash_if_fault_armed, enable_fault_injection; "
+        f"enable_fault_injection({str(directory)!r}); crash_if_fault_armed({point!r})"
     )
     return subprocess.run([sys.executable, "-c", program], check=False).returncode

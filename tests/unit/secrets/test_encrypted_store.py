@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from iarnet.errors import InvalidConfig, InvalidInput, NotFound
 from iarnet.models.component import EnvVar
-from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore, load_key
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore, load_or_create_encryption_key
 
 KEY, OTHER_KEY = b"k" * 32, b"o" * 32
 
@@ -152,7 +152,7 @@ def test_no_value_survives_redaction(value: str, before: str, after: str) -> Non
 def test_key_file_is_generated_once_and_private(tmp_path: Path) -> None:
     path = tmp_path / "new" / "secrets.key"
     found: list[bytes] = []
-    threads = [threading.Thread(target=lambda: found.append(load_key(path))) for _ in range(8)]
+    threads = [threading.Thread(target=lambda: found.append(load_or_create_encryption_key(path))) for _ in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -176,10 +176,10 @@ def test_rejects_invalid_key_file(tmp_path: Path, content: bytes) -> None:
 
 def test_rejects_key_file_readable_by_others(tmp_path: Path) -> None:
     path = tmp_path / "key"
-    load_key(path)
+    load_or_create_encryption_key(path)
     path.chmod(0o640)
     with pytest.raises(InvalidConfig) as error:
-        load_key(path)
+        load_or_create_encryption_key(path)
     assert "chmod 600" in error.value.hint
 
 

@@ -11,7 +11,7 @@ from iarnet.errors import (
     SourceError,
     StoreUnavailable,
 )
-from iarnet.sources.git_errors import classify_remote_git_error, is_redirect, strip_control_characters
+from iarnet.sources.git_errors import classify_remote_git_error, is_git_redirect_error, strip_control_characters
 
 
 @pytest.mark.parametrize(
@@ -53,8 +53,8 @@ def test_hint_depends_on_whether_a_credential_was_used() -> None:
 
 
 def test_detects_redirects() -> None:
-    assert is_redirect("The requested URL returned error: 301")
-    assert not is_redirect("The requested URL returned error: 404")
+    assert is_git_redirect_error("The requested URL returned error: 301")
+    assert not is_git_redirect_error("The requested URL returned error: 404")
 
 
 def test_strips_terminal_control_characters() -> None:

@@ -14,13 +14,13 @@ def raw_listing(*entries: tuple[str, bytes]) -> bytes:
 
 
 def test_file_index_excludes_links_and_submodules() -> None:
-    lines = ls_tree.split_listing(
+    lines = ls_tree.split_ls_tree_output(
         raw_listing(("100644", b"a\tb"), ("100755", b"run"), ("120000", b"link"), ("160000", b"lib"))
     )
     files = ls_tree.index_regular_files(lines, "sub/")
     assert list(files) == ["sub/a\tb", "sub/run"]
     assert [ls_tree.blob_sha(line) for line in files.values()] == [SHA, SHA]
-    items = ls_tree.parse_entries(lines, "")
+    items = ls_tree.parse_ls_tree_entries(lines, "")
     assert [(i.path, i.executable, i.is_link, i.is_submodule) for i in items] == [
         ("a\tb", False, False, False),
         ("run", True, False, False),
@@ -31,14 +31,16 @@ def test_file_index_excludes_links_and_submodules() -> None:
 
 
 def test_parses_sizes() -> None:
-    lines = ls_tree.split_listing(f"100644 blob {SHA}      12\tx\x00160000 commit {SHA}       -\tlib\x00".encode())
-    assert [(item.path, item.size) for item in ls_tree.parse_entries(lines, "")] == [("x", 12), ("lib", 0)]
+    lines = ls_tree.split_ls_tree_output(
+        f"100644 blob {SHA}      12\tx\x00160000 commit {SHA}       -\tlib\x00".encode()
+    )
+    assert [(item.path, item.size) for item in ls_tree.parse_ls_tree_entries(lines, "")] == [("x", 12), ("lib", 0)]
 
 
 def test_file_index_excludes_non_utf8_names() -> None:
-    lines = ls_tree.split_listing(raw_listing(("100644", b"caf\xe9"), ("100644", "café".encode())))
+    lines = ls_tree.split_ls_tree_output(raw_listing(("100644", b"caf\xe9"), ("100644", "café".encode())))
     assert list(ls_tree.index_regular_files(lines, "")) == ["café"]
-    assert [item.path for item in ls_tree.parse_entries(lines, "")] == ["caf\udce9", "café"]
+    assert [item.path for item in ls_tree.parse_ls_tree_entries(lines, "")] == ["caf\udce9", "café"]
 
 
 @pytest.mark.parametrize(
@@ -46,11 +48,11 @@ def test_file_index_excludes_non_utf8_names() -> None:
 )
 def test_rejects_illegal_paths(path: bytes) -> None:
     with pytest.raises(SourceError, match="illegal file path"):
-        ls_tree.split_listing(raw_listing(("100644", b"fine"), ("100644", path)))
+        ls_tree.split_ls_tree_output(raw_listing(("100644", b"fine"), ("100644", path)))
 
 
 @pytest.mark.parametrize(
     "path", [b".github/x", b".gitignore", b"a.git/x", b"a./b", b"...", b"a/..b/c", b"a../b", b"x.git"]
 )
 def test_accepts_paths_that_resemble_illegal_ones(path: bytes) -> None:
-    assert len(ls_tree.split_listing(raw_listing(("100644", path)))) == 1
+    assert len(ls_tree.split_ls_tree_output(raw_listing(("100644", path)))) == 1

@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from iarnet.sources.process import run_process
+from iarnet.sources.subprocess_runner import run_process
 
 TIMEOUT_S = 20.0
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.sources.quarantine import FetchQuarantine
+from iarnet.sources.fetch_rollback import GitFetchRollback
 
 
 @pytest.mark.parametrize("before", [b"the boundary\n", None])
@@ -26,7 +26,7 @@ def test_rolls_back_fetch_on_full_disk(tmp_path: Path, before: bytes | None) -> 
 
 
 def _fetch_until_full(repository: Path) -> None:
-    with ExitStack() as full, FetchQuarantine(repository):
+    with ExitStack() as full, GitFetchRollback(repository):
         (repository / "objects" / "pack" / "new.pack").touch()
         (repository / "shallow.lock").write_bytes(b"another\n")
         (repository / "shallow.lock").replace(repository / "shallow")

@@ -8,7 +8,7 @@ from temporalio.exceptions import ApplicationError
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.base import WorkflowRequest
 from iarnet.models.workflow_io import ChangeRequest
-from workers.converter import StrictPayloadConverter
+from workers.payload_converter import StrictPayloadConverter
 from workflows.registry import WORKFLOWS
 
 CONVERTER = StrictPayloadConverter()

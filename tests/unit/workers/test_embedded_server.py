@@ -32,7 +32,7 @@ async def test_retries_restart_until_it_succeeds(monkeypatch: pytest.MonkeyPatch
         return up
 
     with capture_logs() as lines:
-        supervisor = asyncio.create_task(embedded_server.supervise_server(ended, launch))
+        supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(ended, launch))
         await started.wait()
         supervisor.cancel()
         with contextlib.suppress(asyncio.CancelledError):

@@ -64,7 +64,7 @@ async def test_fails_immediately_when_envoy_is_missing() -> None:
         ):
             with pytest.raises(GatewayUnavailable, match="Envoy is not installed"):
                 await query()
-        await gateway.drain("iarnet-shop-web-r1-0", 10)
+        await gateway.drain_endpoint("iarnet-shop-web-r1-0", 10)
         await gateway.serve("shop", "local", ())
     await gateway.aclose()
 

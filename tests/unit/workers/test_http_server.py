@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from iarnet.config.sections import SocketAddress
-from workers.process.http_server import _bind_socket, format_docs_url
+from workers.process.api_server import _bind_socket, format_docs_url
 
 
 async def test_connections_have_tcp_nodelay() -> None:

@@ -6,7 +6,7 @@ import pytest
 from iarnet.config.sections import DockerSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import PrerequisiteMissing
-from workers.process.mode import can_own_providers, detect_mode, resolve_mode, uses_local_docker
+from workers.process.node_mode import can_own_providers, detect_node_mode, resolve_node_mode, uses_local_docker
 
 POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
 
@@ -26,18 +26,18 @@ POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
 def test_configured_mode_overrides_detection(
     mode: Any, environ: dict[str, str], service_account: bool, found: str
 ) -> None:
-    assert detect_mode(mode, environ, service_account=service_account) == found
+    assert detect_node_mode(mode, environ, service_account=service_account) == found
 
 
 def test_rejects_unsupported_mode(tmp_path: Path) -> None:
     with pytest.raises(PrerequisiteMissing, match="no Kubernetes provider") as raised:
-        resolve_mode(Settings(data_dir=tmp_path, mode="k8s"), POD)
+        resolve_node_mode(Settings(data_dir=tmp_path, mode="k8s"), POD)
     assert raised.value.where == "mode"
     assert "providers add" in raised.value.hint
 
 
 def test_resolved_mode_is_never_empty(tmp_path: Path) -> None:
-    assert resolve_mode(Settings(data_dir=tmp_path), {}).mode == "standalone"
+    assert resolve_node_mode(Settings(data_dir=tmp_path), {}).mode == "standalone"
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 from iarnet.config.sections import DockerSettings, TemporalSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
-from workers.process import mode, roles
+from workers.process import node_mode, roles
 from workers.process.roles import ProcessRole
 
 SHARED = "postgresql://iarnet@db/iarnet"
@@ -30,22 +30,22 @@ def test_rejects_role_without_shared_servers(role: ProcessRole, tmp_path: Path) 
         (settings(tmp_path, database="sqlite:////tmp/x.db"), "database_url"),
     ):
         with pytest.raises(InvalidConfig) as raised:
-            roles.apply_role(unshared, role)
+            roles.apply_process_role(unshared, role)
         assert raised.value.where == where
         assert where in raised.value.hint
 
 
 def test_full_node_needs_no_shared_servers(tmp_path: Path) -> None:
     unshared = settings(tmp_path, address="", database=f"sqlite:///{tmp_path}/x.db")
-    assert roles.apply_role(unshared, "node") == unshared
-    assert mode.get_local_provider_id(unshared) == "local-docker"
+    assert roles.apply_process_role(unshared, "node") == unshared
+    assert node_mode.get_local_provider_id(unshared) == "local-docker"
 
 
 def test_api_uses_docker_only_if_configured(tmp_path: Path) -> None:
-    assert roles.apply_role(settings(tmp_path), "api").docker.host == "none"
-    configured = roles.apply_role(settings(tmp_path, docker="unix:///run/docker.sock"), "api")
+    assert roles.apply_process_role(settings(tmp_path), "api").docker.host == "none"
+    configured = roles.apply_process_role(settings(tmp_path, docker="unix:///run/docker.sock"), "api")
     assert (configured.docker.host, configured.gateway.enabled) == ("unix:///run/docker.sock", False)
 
 
 def test_local_provider_id_includes_node_name_with_shared_store(tmp_path: Path) -> None:
-    assert mode.get_local_provider_id(settings(tmp_path)) == "docker-box"
+    assert node_mode.get_local_provider_id(settings(tmp_path)) == "docker-box"

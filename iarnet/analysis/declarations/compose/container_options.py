@@ -26,7 +26,7 @@ def parse_container_options(
 ) -> ContainerOptions:
     """Parse the container options of a service. Raises `InvalidComponent` with file and line.
 
-    `labels` and `parse_tmpfs` hold the entries that were declared in `label_file` and `volumes`.
+    `labels` and `tmpfs` hold the entries that were declared in `label_file` and `volumes`.
     """
     values: dict[str, Any] = {"labels": dict(labels), "tmpfs": dict(tmpfs)}
     _validate("labels", values, next(iter(service.values()), None))

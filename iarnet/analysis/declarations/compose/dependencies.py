@@ -20,7 +20,7 @@ _IMPLIED_CONFIDENCE = 0.9
 
 
 def parse_depends_on(node: YamlNode | None) -> list[ServiceDependency]:
-    """Parse `parse_depends_on`. The short form implies the condition `started`."""
+    """Parse `depends_on`. The short form implies the condition `started`."""
     if node is None:
         return []
     if not isinstance(node.value, dict):
@@ -36,18 +36,18 @@ def parse_depends_on(node: YamlNode | None) -> list[ServiceDependency]:
 
 
 def is_optional_dependency(node: YamlNode) -> bool:
-    """Return whether a `parse_depends_on` entry has `required: false`."""
+    """Return whether a `depends_on` entry has `required: false`."""
     return isinstance(node.value, dict) and "required" in node.value and node.value["required"].value is False
 
 
 def parse_link_aliases(service: YamlNode) -> list[tuple[str, str]]:
-    """Return the (alias, service) pairs that a service's `parse_links` define, as in `db:database`."""
+    """Return the (alias, service) pairs that a service's `links` define, as in `db:database`."""
     links = service.mapping("A service").get("links")
     parts = [item.text("links").split(":") for item in links.items("links")] if links else []
     return [(part[1], part[0]) for part in parts if len(part) > 1]
 
 
-def is_usable_alias(alias: str, names: Iterable[str]) -> bool:
+def is_valid_host_alias(alias: str, names: Iterable[str]) -> bool:
     """Return whether `alias` is a valid hostname that is neither `localhost` nor one of `names`."""
     return _HOSTNAME.fullmatch(alias) is not None and alias not in names and alias != "localhost"
 
@@ -55,8 +55,8 @@ def is_usable_alias(alias: str, names: Iterable[str]) -> bool:
 _HOSTNAME = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_.-]{0,126}[A-Za-z0-9_])?")
 
 
-def parse_links(node: YamlNode | None) -> list[ServiceDependency]:
-    """Parse `parse_links` into dependencies with the condition `started`."""
+def parse_compose_links(node: YamlNode | None) -> list[ServiceDependency]:
+    """Parse `links` into dependencies with the condition `started`."""
     items = node.items("links") if node else []
     return [(item, item.text("links").split(":")[0], "started", _IMPLIED_CONFIDENCE) for item in items]
 

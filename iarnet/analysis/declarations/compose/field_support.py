@@ -14,7 +14,7 @@ SupportLevel = Literal["supported", "built-in", "no-effect", "blocked", "not-sup
 
 
 @dataclass(frozen=True)
-class FieldSupport:
+class ComposeFieldSupport:
     """The support level of a Compose field, with a note for users.
 
     Levels:
@@ -33,20 +33,20 @@ class FieldSupport:
 
 
 @dataclass(frozen=True)
-class UnappliedField:
+class UnappliedComposeField:
     """An occurrence of a field that is not applied."""
 
     name: str
-    field: FieldSupport
+    field: ComposeFieldSupport
     node: YamlNode
 
 
-def _with_notes(level: SupportLevel, **notes: str) -> dict[str, FieldSupport]:
-    return {name: FieldSupport(level, text) for name, text in notes.items()}
+def _with_notes(level: SupportLevel, **notes: str) -> dict[str, ComposeFieldSupport]:
+    return {name: ComposeFieldSupport(level, text) for name, text in notes.items()}
 
 
-def _with_same_note(level: SupportLevel, note: str, names: str) -> dict[str, FieldSupport]:
-    return {name: FieldSupport(level, note) for name in names.split()}
+def _with_same_note(level: SupportLevel, note: str, names: str) -> dict[str, ComposeFieldSupport]:
+    return {name: ComposeFieldSupport(level, note) for name in names.split()}
 
 
 _HOST_ACCESS = "it would give the container access to the host"
@@ -57,7 +57,7 @@ _ROLLOUT = "a deployment is rolled out as a whole, and rolled back as a whole if
 _ONE_NETWORK = "all components of an application share one network, which is isolated from other applications"
 _LOCAL_VOLUMES = "volumes are stored on the engine that runs their component"
 
-SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
+SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     # Image and process.
     **_with_notes(
         "supported",
@@ -123,9 +123,9 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         cap_add="low-risk capabilities only; others must be granted with an override",
         cap_drop="capabilities to drop",
     ),
-    "networks.*": FieldSupport("supported", "all networks are treated as the default network"),
-    "networks.*.aliases": FieldSupport("supported", "hostname aliases"),
-    "networks.*.ipv4_address": FieldSupport(
+    "networks.*": ComposeFieldSupport("supported", "all networks are treated as the default network"),
+    "networks.*.aliases": ComposeFieldSupport("supported", "hostname aliases"),
+    "networks.*.ipv4_address": ComposeFieldSupport(
         "supported", "replaced with the service's actual address in other services' environment variables"
     ),
     **_with_same_note(
@@ -134,10 +134,10 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "networks.*.ipv6_address networks.*.link_local_ips networks.*.mac_address"
         " networks.*.priority networks.*.gw_priority networks.*.driver_opts networks.*.interface_name",
     ),
-    "network_mode": FieldSupport("not-supported", "containers cannot share another container's network"),
-    "network_mode=bridge": FieldSupport("built-in", "the container joins its application's network"),
-    "network_mode=none": FieldSupport("supported", "disables networking"),
-    "network_mode=host": FieldSupport(
+    "network_mode": ComposeFieldSupport("not-supported", "containers cannot share another container's network"),
+    "network_mode=bridge": ComposeFieldSupport("built-in", "the container joins its application's network"),
+    "network_mode=none": ComposeFieldSupport("supported", "disables networking"),
+    "network_mode=host": ComposeFieldSupport(
         "blocked", "the container stays on its application's network, and only published ports are reachable"
     ),
     **_with_same_note(
@@ -145,28 +145,30 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "the long syntax of a port mapping",
         "ports.target ports.published ports.protocol ports.app_protocol",
     ),
-    "ports.host_ip": FieldSupport(
+    "ports.host_ip": ComposeFieldSupport(
         "supported",
         "ports are published on `docker.publish_address`; a loopback port is published only if no other port is",
     ),
-    "ports.mode": FieldSupport("built-in", "the gateway balances a published port across all replicas"),
-    "ports.name": FieldSupport("no-effect", "IARNet does not name ports"),
+    "ports.mode": ComposeFieldSupport("built-in", "the gateway balances a published port across all replicas"),
+    "ports.name": ComposeFieldSupport("no-effect", "IARNet does not name ports"),
     **_with_same_note(
         "supported",
         "the long syntax of a mount",
         "volumes.type volumes.source volumes.src volumes.target volumes.dst volumes.destination volumes.read_only"
         " volumes.tmpfs volumes.tmpfs.size volumes.tmpfs.mode",
     ),
-    "volumes.type=npipe": FieldSupport("blocked", _WINDOWS),
-    "volumes.type=cluster": FieldSupport("not-supported", "IARNet has no cluster volumes"),
-    "volumes.type=image": FieldSupport("not-supported", "images cannot be mounted"),
+    "volumes.type=npipe": ComposeFieldSupport("blocked", _WINDOWS),
+    "volumes.type=cluster": ComposeFieldSupport("not-supported", "IARNet has no cluster volumes"),
+    "volumes.type=image": ComposeFieldSupport("not-supported", "images cannot be mounted"),
     **_with_same_note("no-effect", _LOCAL_VOLUMES, "volumes.consistency volumes.bind volumes.volume.labels"),
-    "volumes.volume": FieldSupport("supported", "see the nested fields"),
-    "volumes.volume.nocopy": FieldSupport("no-effect", "a new volume is always populated from the image"),
-    "volumes.volume.subpath": FieldSupport("not-supported", "only whole volumes can be mounted"),
-    "volumes.image": FieldSupport("not-supported", "images cannot be mounted"),
-    "volumes_from": FieldSupport("supported", "mounts the volumes of another service"),
-    "volumes_from=container": FieldSupport("blocked", "it would give access to a container outside the application"),
+    "volumes.volume": ComposeFieldSupport("supported", "see the nested fields"),
+    "volumes.volume.nocopy": ComposeFieldSupport("no-effect", "a new volume is always populated from the image"),
+    "volumes.volume.subpath": ComposeFieldSupport("not-supported", "only whole volumes can be mounted"),
+    "volumes.image": ComposeFieldSupport("not-supported", "images cannot be mounted"),
+    "volumes_from": ComposeFieldSupport("supported", "mounts the volumes of another service"),
+    "volumes_from=container": ComposeFieldSupport(
+        "blocked", "it would give access to a container outside the application"
+    ),
     **_with_same_note(
         "supported",
         "the source and the path of the file",
@@ -186,7 +188,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "the service and condition to wait for",
         "depends_on.* depends_on.*.condition depends_on.*.required",
     ),
-    "depends_on.*.restart": FieldSupport(
+    "depends_on.*.restart": ComposeFieldSupport(
         "built-in", "a replaced component keeps its address, so its dependents need no restart"
     ),
     **_with_same_note(
@@ -195,7 +197,9 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "healthcheck.test healthcheck.interval healthcheck.timeout healthcheck.retries healthcheck.start_period"
         " healthcheck.disable",
     ),
-    "healthcheck.start_interval": FieldSupport("built-in", "checks run frequently until the container is ready"),
+    "healthcheck.start_interval": ComposeFieldSupport(
+        "built-in", "checks run frequently until the container is ready"
+    ),
     **_with_same_note(
         "supported",
         "an input of the image build",
@@ -208,35 +212,35 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         " build.shm_size build.ulimits build.isolation build.provenance build.sbom build.no_cache_filter",
     ),
     **_with_same_note("blocked", _HOST_ACCESS, "build.privileged build.entitlements"),
-    "build.network": FieldSupport("no-effect", "builds use the network that `builds.network` configures"),
+    "build.network": ComposeFieldSupport("no-effect", "builds use the network that `builds.network` configures"),
     **_with_same_note(
         "not-supported",
         "the engine's builder does not provide this feature",
         "build.secrets build.ssh build.additional_contexts build.extra_hosts",
     ),
-    "deploy.replicas": FieldSupport("supported", "the number of replicas"),
-    "deploy.mode": FieldSupport("supported", "`replicated-job` runs the service as a job"),
-    "deploy.mode=global": FieldSupport("no-effect", _PLACEMENT),
-    "deploy.mode=global-job": FieldSupport("supported", "runs the service as a job"),
-    "deploy.labels": FieldSupport("no-effect", "these labels apply to a Swarm service, not to its containers"),
+    "deploy.replicas": ComposeFieldSupport("supported", "the number of replicas"),
+    "deploy.mode": ComposeFieldSupport("supported", "`replicated-job` runs the service as a job"),
+    "deploy.mode=global": ComposeFieldSupport("no-effect", _PLACEMENT),
+    "deploy.mode=global-job": ComposeFieldSupport("supported", "runs the service as a job"),
+    "deploy.labels": ComposeFieldSupport("no-effect", "these labels apply to a Swarm service, not to its containers"),
     **_with_same_note("no-effect", _PLACEMENT, "deploy.placement deploy.endpoint_mode"),
     **_with_same_note("built-in", _ROLLOUT, "deploy.update_config deploy.rollback_config"),
-    "deploy.restart_policy": FieldSupport(
+    "deploy.restart_policy": ComposeFieldSupport(
         "built-in", "exited containers are always restarted, with exponential backoff and a restart budget"
     ),
-    "deploy.resources": FieldSupport("supported", "resource limits and reservations"),
-    "deploy.resources.limits": FieldSupport("supported", "resource limits"),
-    "deploy.resources.reservations": FieldSupport("supported", "used as the limits if none are set"),
+    "deploy.resources": ComposeFieldSupport("supported", "resource limits and reservations"),
+    "deploy.resources.limits": ComposeFieldSupport("supported", "resource limits"),
+    "deploy.resources.reservations": ComposeFieldSupport("supported", "used as the limits if none are set"),
     **_with_same_note(
         "supported",
         "the amount of this resource",
         "deploy.resources.limits.cpus deploy.resources.limits.memory deploy.resources.limits.pids"
         " deploy.resources.reservations.cpus deploy.resources.reservations.memory",
     ),
-    "deploy.resources.reservations.devices": FieldSupport("supported", "GPUs only"),
-    "deploy.resources.reservations.generic_resources": FieldSupport("no-effect", _PLACEMENT),
+    "deploy.resources.reservations.devices": ComposeFieldSupport("supported", "GPUs only"),
+    "deploy.resources.reservations.generic_resources": ComposeFieldSupport("no-effect", _PLACEMENT),
     # Built-in behavior and ignored fields.
-    "restart": FieldSupport(
+    "restart": ComposeFieldSupport(
         "built-in", "exited containers are always restarted, with exponential backoff and a restart budget"
     ),
     **_with_same_note(
@@ -245,32 +249,36 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "`service_completed_successfully`",
         "restart=no restart=on-failure",
     ),
-    "pull_policy": FieldSupport("built-in", "images are pulled if missing and rebuilt when their source changes"),
+    "pull_policy": ComposeFieldSupport(
+        "built-in", "images are pulled if missing and rebuilt when their source changes"
+    ),
     **_with_same_note(
         "no-effect",
         "an existing image is not pulled again; use a different tag to update it",
         "pull_policy=always pull_policy=daily pull_policy=weekly",
     ),
-    "logging": FieldSupport(
+    "logging": ComposeFieldSupport(
         "built-in", "the engine keeps the last 30 MB of each instance, and `iarnet logs` shows them"
     ),
-    "privileged=false": FieldSupport("built-in", "containers are never privileged"),
-    "use_api_socket=false": FieldSupport("built-in", "containers cannot access the engine's API"),
-    "oom_kill_disable=false": FieldSupport("built-in", "the OOM killer is always enabled"),
-    "security_opt": FieldSupport("blocked", "containers always use the engine's default security profiles"),
-    "security_opt=no-new-privileges": FieldSupport("built-in", "`no-new-privileges` is always set"),
-    "security_opt=label": FieldSupport("no-effect", "containers always use the engine's default SELinux labels"),
+    "privileged=false": ComposeFieldSupport("built-in", "containers are never privileged"),
+    "use_api_socket=false": ComposeFieldSupport("built-in", "containers cannot access the engine's API"),
+    "oom_kill_disable=false": ComposeFieldSupport("built-in", "the OOM killer is always enabled"),
+    "security_opt": ComposeFieldSupport("blocked", "containers always use the engine's default security profiles"),
+    "security_opt=no-new-privileges": ComposeFieldSupport("built-in", "`no-new-privileges` is always set"),
+    "security_opt=label": ComposeFieldSupport(
+        "no-effect", "containers always use the engine's default SELinux labels"
+    ),
     **_with_same_note(
         "built-in",
         "each container has its own namespace",
         "ipc=private ipc=shareable cgroup=private pid=private uts=private",
     ),
-    "platform": FieldSupport("no-effect", "images are pulled and built for the engine's platform"),
-    "attach": FieldSupport("no-effect", "use `iarnet logs` to select the logs to show"),
-    "develop": FieldSupport("no-effect", "it applies only to `docker compose watch`"),
-    "annotations": FieldSupport("no-effect", "IARNet does not read annotations; use `labels`"),
-    "mac_address": FieldSupport("no-effect", _ONE_NETWORK),
-    "storage_opt": FieldSupport("no-effect", "the size of a container's writable layer is not limited"),
+    "platform": ComposeFieldSupport("no-effect", "images are pulled and built for the engine's platform"),
+    "attach": ComposeFieldSupport("no-effect", "use `iarnet logs` to select the logs to show"),
+    "develop": ComposeFieldSupport("no-effect", "it applies only to `docker compose watch`"),
+    "annotations": ComposeFieldSupport("no-effect", "IARNet does not read annotations; use `labels`"),
+    "mac_address": ComposeFieldSupport("no-effect", _ONE_NETWORK),
+    "storage_opt": ComposeFieldSupport("no-effect", "the size of a container's writable layer is not limited"),
     **_with_same_note("no-effect", "containers have no swap", "memswap_limit mem_swappiness"),
     **_with_same_note("no-effect", "use `cpus` to allocate CPU", "cpu_shares cpuset"),
     **_with_same_note("no-effect", _WINDOWS, "isolation credential_spec cpu_count cpu_percent"),
@@ -287,43 +295,49 @@ SERVICE_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "ipc=service ipc=container pid=service pid=container",
     ),
     # Not implemented.
-    "external_links": FieldSupport("not-supported", "components of other applications cannot be reached by name"),
-    "models": FieldSupport("not-supported", "IARNet has no model runner"),
-    "provider": FieldSupport("not-supported", "IARNet does not run external service providers"),
+    "external_links": ComposeFieldSupport(
+        "not-supported", "components of other applications cannot be reached by name"
+    ),
+    "models": ComposeFieldSupport("not-supported", "IARNet has no model runner"),
+    "provider": ComposeFieldSupport("not-supported", "IARNet does not run external service providers"),
     **_with_same_note("not-supported", "IARNet does not run lifecycle hooks", "pre_start post_start pre_stop"),
-    "pull_refresh_after": FieldSupport(
+    "pull_refresh_after": ComposeFieldSupport(
         "no-effect", "an existing image is not pulled again; use a different tag to update it"
     ),
 }
 
-TOP_LEVEL_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
-    "services": FieldSupport("supported", "see above"),
-    "include": FieldSupport("supported", "other Compose files in the repository, each with its own variables"),
+TOP_LEVEL_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
+    "services": ComposeFieldSupport("supported", "see above"),
+    "include": ComposeFieldSupport("supported", "other Compose files in the repository, each with its own variables"),
     **_with_same_note(
         "supported", "the long syntax of an include", "include.path include.env_file include.project_directory"
     ),
-    "name": FieldSupport("built-in", "the application's name is used"),
-    "version": FieldSupport("built-in", "files are always read according to the Compose specification"),
-    "networks": FieldSupport("built-in", _ONE_NETWORK),
-    "networks.*": FieldSupport("built-in", _ONE_NETWORK),
+    "name": ComposeFieldSupport("built-in", "the application's name is used"),
+    "version": ComposeFieldSupport("built-in", "files are always read according to the Compose specification"),
+    "networks": ComposeFieldSupport("built-in", _ONE_NETWORK),
+    "networks.*": ComposeFieldSupport("built-in", _ONE_NETWORK),
     **_with_same_note(
         "built-in",
         _ONE_NETWORK,
         "networks.*.name networks.*.driver networks.*.driver_opts networks.*.attachable networks.*.ipam"
         " networks.*.labels networks.*.enable_ipv4 networks.*.enable_ipv6",
     ),
-    "networks.*.external": FieldSupport("no-effect", _ONE_NETWORK),
-    "networks.*.external=false": FieldSupport("built-in", _ONE_NETWORK),
-    "networks.*.internal": FieldSupport("no-effect", "an application's network always allows outbound traffic"),
-    "networks.*.internal=false": FieldSupport("built-in", "an application's network always allows outbound traffic"),
-    "volumes": FieldSupport("supported", "volumes that persist across deployments"),
-    "volumes.*": FieldSupport("supported", "a named volume"),
+    "networks.*.external": ComposeFieldSupport("no-effect", _ONE_NETWORK),
+    "networks.*.external=false": ComposeFieldSupport("built-in", _ONE_NETWORK),
+    "networks.*.internal": ComposeFieldSupport(
+        "no-effect", "an application's network always allows outbound traffic"
+    ),
+    "networks.*.internal=false": ComposeFieldSupport(
+        "built-in", "an application's network always allows outbound traffic"
+    ),
+    "volumes": ComposeFieldSupport("supported", "volumes that persist across deployments"),
+    "volumes.*": ComposeFieldSupport("supported", "a named volume"),
     **_with_same_note("built-in", _LOCAL_VOLUMES, "volumes.*.name volumes.*.labels volumes.*.driver=local"),
     **_with_same_note("no-effect", _LOCAL_VOLUMES, "volumes.*.driver volumes.*.driver_opts"),
-    "volumes.*.external": FieldSupport(
+    "volumes.*.external": ComposeFieldSupport(
         "blocked", "the volume does not belong to the application, which gets a new empty volume instead"
     ),
-    "volumes.*.external=false": FieldSupport("built-in", _LOCAL_VOLUMES),
+    "volumes.*.external=false": ComposeFieldSupport("built-in", _LOCAL_VOLUMES),
     **_with_same_note("supported", "files that services can mount", "configs configs.* secrets secrets.*"),
     **_with_same_note(
         "supported",
@@ -340,16 +354,16 @@ TOP_LEVEL_FIELD_SUPPORT: Mapping[str, FieldSupport] = {
         "configs.*.name configs.*.labels configs.*.template_driver secrets.*.name secrets.*.labels secrets.*.driver"
         " secrets.*.driver_opts secrets.*.template_driver",
     ),
-    "models": FieldSupport("not-supported", "IARNet has no model runner"),
+    "models": ComposeFieldSupport("not-supported", "IARNet has no model runner"),
 }
 
 
-def find_unapplied_fields(
+def find_unapplied_compose_fields(
     fields: Mapping[str, YamlNode],
-    table: Mapping[str, FieldSupport],
+    table: Mapping[str, ComposeFieldSupport],
     table_prefix: str = "",
     display_prefix: str = "",
-) -> Iterator[UnappliedField]:
+) -> Iterator[UnappliedComposeField]:
     """Yield the fields that are not applied, in file order. Extension fields (`x-...`) are skipped.
 
     `table_prefix` and `display_prefix` are the path of the enclosing field in the table and in the file.
@@ -363,27 +377,27 @@ def find_unapplied_fields(
         if name in table or not name.endswith("*"):
             yield from _check_field(node, table, name, f"{display_prefix}{key}")
         else:
-            yield UnappliedField(
+            yield UnappliedComposeField(
                 f"{display_prefix}{key}",
-                FieldSupport("not-supported", "the Compose specification has no such field"),
+                ComposeFieldSupport("not-supported", "the Compose specification has no such field"),
                 node,
             )
 
 
 def _check_field(
-    node: YamlNode, table: Mapping[str, FieldSupport], name: str, display_name: str
-) -> Iterator[UnappliedField]:
+    node: YamlNode, table: Mapping[str, ComposeFieldSupport], name: str, display_name: str
+) -> Iterator[UnappliedComposeField]:
     for item in node.value if isinstance(node.value, list) and node.value else [node]:
         field = _look_up(table, name, item)
         if field.level in ("no-effect", "blocked", "not-supported"):
-            yield UnappliedField(display_name, field, item)
+            yield UnappliedComposeField(display_name, field, item)
         elif isinstance(item.value, dict) and any(known.startswith(f"{name}.") for known in table):
-            yield from find_unapplied_fields(item.value, table, f"{name}.", f"{display_name}.")
+            yield from find_unapplied_compose_fields(item.value, table, f"{name}.", f"{display_name}.")
 
 
-def _look_up(table: Mapping[str, FieldSupport], name: str, node: YamlNode) -> FieldSupport:
+def _look_up(table: Mapping[str, ComposeFieldSupport], name: str, node: YamlNode) -> ComposeFieldSupport:
     candidates = (f"{name}={node.raw}", f"{name}={node.raw.replace('=', ':').partition(':')[0]}", name)
     return next(
         (table[key] for key in candidates if key in table),
-        FieldSupport("not-supported", "the Compose specification has no such value"),
+        ComposeFieldSupport("not-supported", "the Compose specification has no such value"),
     )

@@ -18,7 +18,7 @@ _KEY_VALUE_FIELDS = frozenset({"environment", "args", "labels", "annotations", "
 _NAME_LIST_FIELDS = frozenset({"depends_on", "networks", "models", "additional_contexts"})
 
 
-def merge_definitions(base: _Fields, override: _Fields) -> _Fields:
+def merge_compose_definitions(base: _Fields, override: _Fields) -> _Fields:
     """Merge `override` into `base`: mappings recursively, lists by appending, other values by replacing.
 
     The `!reset` and `!override` tags are honored, and `extends` is dropped from the result.
@@ -41,7 +41,7 @@ def _merge_values(key: str, base: YamlNode, node: YamlNode) -> YamlNode:
         return node
     base, node = _to_same_form(key, base, node)
     if isinstance(base.value, dict) and isinstance(node.value, dict):
-        return YamlNode(merge_definitions(base.value, node.value), node.path, node.line)
+        return YamlNode(merge_compose_definitions(base.value, node.value), node.path, node.line)
     if isinstance(base.value, list) and isinstance(node.value, list):
         return YamlNode(_merge_lists(key, base.value, node.value), node.path, node.line)
     return node

@@ -96,7 +96,7 @@ class ServiceMounts:
         self.notes.append((code, message, mount.node))
 
 
-def translate_mounts(files: RepoFiles, node: YamlNode) -> ServiceMounts:
+def translate_compose_mounts(files: RepoFiles, node: YamlNode) -> ServiceMounts:
     """Translate each entry of `volumes` into a volume, a tmpfs, a copy into the image or a warning."""
     mounts = ServiceMounts()
     for mount in _parse_mounts(node):

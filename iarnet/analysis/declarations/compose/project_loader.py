@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.declarations.compose.merge import merge_definitions
+from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.interpolation import VariableInterpolator, read_env_file
 from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, is_auxiliary_dir
@@ -190,7 +190,7 @@ def _merge_section(base: dict[str, YamlNode], override: dict[str, YamlNode]) -> 
         if name in base and node.tag != "!override" and isinstance(base[name].value, dict):
             base_fields, override_fields = base[name].mapping(name), node.mapping(name)
             found[name] = YamlNode(
-                merge_definitions(base_fields, _without_implicit_context(base_fields, override_fields)),
+                merge_compose_definitions(base_fields, _without_implicit_context(base_fields, override_fields)),
                 node.path,
                 base[name].line,
             )

@@ -18,7 +18,7 @@ _SAMPLE = re.compile(
 _PRODUCTION_BY_DEFAULT = re.compile(r"\$\{NODE_ENV:?-production\}")
 
 
-def load_project_variables(files: RepoFiles, path: str) -> dict[str, str]:
+def load_compose_variables(files: RepoFiles, path: str) -> dict[str, str]:
     """Return the interpolation variables for the Compose file at `path`.
 
     They come from `.env` if it exists. Otherwise they come from a sample of it, which users would copy before

@@ -6,21 +6,21 @@ from dataclasses import dataclass, field, replace
 from posixpath import dirname
 from typing import Any
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import did_you_mean, make_unique_name, to_component_name
 from iarnet.analysis.declarations.compose import container_options, dependencies, service_fields
 from iarnet.analysis.declarations.compose.field_support import (
     SERVICE_FIELD_SUPPORT,
     TOP_LEVEL_FIELD_SUPPORT,
-    UnappliedField,
-    find_unapplied_fields,
+    UnappliedComposeField,
+    find_unapplied_compose_fields,
 )
-from iarnet.analysis.declarations.compose.merge import merge_definitions
+from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.compose.mounts import (
     ServiceMounts,
     parse_file_mounts,
     to_repository_path,
-    translate_mounts,
+    translate_compose_mounts,
 )
 from iarnet.analysis.declarations.compose.project_loader import (
     COMPOSE_FILE_NAMES,
@@ -30,7 +30,7 @@ from iarnet.analysis.declarations.compose.project_loader import (
     find_sample_compose_file,
     find_subproject_compose_file,
 )
-from iarnet.analysis.declarations.compose.project_variables import load_project_variables
+from iarnet.analysis.declarations.compose.project_variables import load_compose_variables
 from iarnet.analysis.declarations.compose.shared_volumes import SharedVolumes
 from iarnet.analysis.declarations.dockerfile.copy_paths import is_copied_by_build
 from iarnet.analysis.declarations.dockerfile.reader import (
@@ -63,7 +63,7 @@ class ComposeReader:
     name = "compose"
     describes_whole_app = True
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the services as components, or None if there is no usable Compose file."""
         path = next((name for name in COMPOSE_FILE_NAMES if files.exists(name)), None)
         if path:
@@ -82,7 +82,7 @@ class ComposeReader:
         return replace(found, scope_dir=dirname(subproject))
 
 
-def _is_development_only(files: RepoFiles, found: Declaration) -> bool:
+def _is_development_only(files: RepoFiles, found: DeclarationResult) -> bool:
     """Return whether every service builds from a development Dockerfile that has a production sibling."""
     builds: list[BuildSpec | None] = [component.facts.get("build") for component in found.components]
     all_development = all(
@@ -100,12 +100,14 @@ def _is_development_only(files: RepoFiles, found: Declaration) -> bool:
     return bool(plain) and all(component.root in plain for component in found.components)
 
 
-def _development_only_result(path: str) -> Declaration:
+def _development_only_result(path: str) -> DeclarationResult:
     message = f"{path} only defines a development environment; the Dockerfile next to it is used instead."
-    return Declaration(warnings=[AnalysisWarning(code="for-developers", message=message, file=path, severity="info")])
+    return DeclarationResult(
+        warnings=[AnalysisWarning(code="for-developers", message=message, file=path, severity="info")]
+    )
 
 
-def _read_fallback(files: RepoFiles, path: str) -> Declaration | None:
+def _read_fallback(files: RepoFiles, path: str) -> DeclarationResult | None:
     """Read a file in a non-standard location.
 
     It counts only if its build contexts exist and it runs code from this repository.
@@ -114,7 +116,7 @@ def _read_fallback(files: RepoFiles, path: str) -> Declaration | None:
         found = _ProjectTranslator(files, path).read()
     except InvalidComponent as error:
         message = f"{path} is skipped: {error.message}"
-        return Declaration(warnings=[AnalysisWarning(code="broken-manifest", message=message, file=path)])
+        return DeclarationResult(warnings=[AnalysisWarning(code="broken-manifest", message=message, file=path)])
     roots = [component.root for component in found.components if component.root not in (None, ".")]
     images = {
         component.name: str(component.facts["image"]) for component in found.components if "image" in component.facts
@@ -139,7 +141,7 @@ def _profiles(name: str, service: YamlNode) -> set[str]:
 class _ProjectTranslator:
     files: RepoFiles
     path: str
-    declaration: Declaration = field(default_factory=Declaration)
+    declaration: DeclarationResult = field(default_factory=DeclarationResult)
     names: dict[str, str] = field(default_factory=dict)
     variables: dict[str, str] = field(default_factory=dict)
     aliases: dict[str, str] = field(default_factory=dict)
@@ -149,8 +151,8 @@ class _ProjectTranslator:
     project: ComposeProject = field(default_factory=dict)
     loader: ComposeProjectLoader = field(init=False)
 
-    def read(self) -> Declaration:
-        self.variables = load_project_variables(self.files, self.path)
+    def read(self) -> DeclarationResult:
+        self.variables = load_compose_variables(self.files, self.path)
         interpolation = VariableInterpolator(self.variables)
         self.loader = ComposeProjectLoader(self.files, interpolation)
         self.project = self.loader.load_project(self.path)
@@ -182,7 +184,9 @@ class _ProjectTranslator:
             self.declaration.edge_evidence.append(field_evidence)
         for path, document in self.loader.loaded.items():
             self._warn_unapplied(
-                "", find_unapplied_fields(document.mapping("A Compose file"), TOP_LEVEL_FIELD_SUPPORT), only=path
+                "",
+                find_unapplied_compose_fields(document.mapping("A Compose file"), TOP_LEVEL_FIELD_SUPPORT),
+                only=path,
             )
         for variable in sorted(interpolation.missing):
             top = self.loader.loaded[self.path]
@@ -228,7 +232,7 @@ class _ProjectTranslator:
         if (others[base].path, base) in chain:
             raise extends.error(f"Service {base!r} extends itself.", "Remove one `extends` to break the cycle.")
         base_service = self._resolve_extends(base, others, chain)
-        return YamlNode(merge_definitions(base_service.mapping(base), own), service.path, service.line)
+        return YamlNode(merge_compose_definitions(base_service.mapping(base), own), service.path, service.line)
 
     def _component(self, name: str, service: YamlNode) -> DeclaredComponent:
         spec = service.mapping(f"Service {name}")
@@ -236,8 +240,8 @@ class _ProjectTranslator:
             spec = {key: node for key, node in spec.items() if key != "restart"}
         declared = DeclaredComponent(self.names[name])
         declared.evidence.append(FieldEvidence("component", name, service.path, service.line))
-        self._warn_unapplied(name, find_unapplied_fields(spec, SERVICE_FIELD_SUPPORT))
-        spec = service_fields.normalize_legacy_fields(spec)
+        self._warn_unapplied(name, find_unapplied_compose_fields(spec, SERVICE_FIELD_SUPPORT))
+        spec = service_fields.normalize_legacy_compose_fields(spec)
         for key, target, read in _FIELDS:
             if key in spec:
                 self._set_fact(declared, target, spec[key], read(spec[key]))
@@ -253,13 +257,13 @@ class _ProjectTranslator:
         self._add_container_options(declared, spec, mounts)
         others = [alias for alias, to in self.aliases.items() if to == declared.name and alias != declared.name]
         declared.facts["aliases"] = tuple(
-            alias for alias in others if dependencies.is_usable_alias(alias, self.names.values())
+            alias for alias in others if dependencies.is_valid_host_alias(alias, self.names.values())
         )
         if not {"image", "build"} & set(declared.facts) and "build" not in spec:
             raise service.error(f"Service {name} has neither image nor build.", "Add `image` or `build`.")
         return declared
 
-    def _warn_unapplied(self, service: str, unapplied: Iterable[UnappliedField], only: str = "") -> None:
+    def _warn_unapplied(self, service: str, unapplied: Iterable[UnappliedComposeField], only: str = "") -> None:
         """Warn about fields that are not applied. If `only` is set, warn only about fields in that file."""
         for entry in unapplied:
             where = f"{service}.{entry.name}" if service else entry.name
@@ -276,12 +280,14 @@ class _ProjectTranslator:
             known = {(port.port, port.protocol) for port in declared.facts["ports"]}
             value = (*declared.facts["ports"], *(port for port in value if (port.port, port.protocol) not in known))
         declared.facts[target] = value
-        declared.evidence.append(FieldEvidence(target, service_fields.summarize_value(node), node.path, node.line))
+        declared.evidence.append(
+            FieldEvidence(target, service_fields.summarize_for_evidence(node), node.path, node.line)
+        )
 
     def _add_build(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
         """Apply `build`. An `image` next to it only names the result, so it is dropped."""
         declared.facts.pop("image", None)
-        build = service_fields.parse_build(spec["build"], self.variables)
+        build = service_fields.parse_compose_build(spec["build"], self.variables)
         if self._is_in_dependency(build.context):
             declared.root = "."
             message = (
@@ -343,7 +349,7 @@ class _ProjectTranslator:
 
     def _add_mounts(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> ServiceMounts:
         """Apply the mounts. Mounted repository files are copied into the image unless the build already does so."""
-        mounts = translate_mounts(self.files, spec["volumes"]) if "volumes" in spec else ServiceMounts()
+        mounts = translate_compose_mounts(self.files, spec["volumes"]) if "volumes" in spec else ServiceMounts()
         volumes = [
             self.shared_volumes.register(declared.name, declared.name, mount) for mount in mounts.volumes.values()
         ]
@@ -378,7 +384,7 @@ class _ProjectTranslator:
         if name not in self.services:
             raise item.error(f"volumes_from refers to unknown service {name!r}.", did_you_mean(name, self.names))
         source_node = self.services[name].mapping(name).get("volumes")
-        mounts = translate_mounts(self.files, source_node).volumes.values() if source_node else ()
+        mounts = translate_compose_mounts(self.files, source_node).volumes.values() if source_node else ()
         volumes = [self.shared_volumes.register(component, self.names[name], mount) for mount in mounts]
         return [volume.model_copy(update={"read_only": True}) if mode == "ro" else volume for volume in volumes]
 
@@ -425,7 +431,7 @@ class _ProjectTranslator:
             declared.evidence.append(
                 FieldEvidence("container", ", ".join(non_default), self.path, next(iter(spec.values())).line)
             )
-        if capabilities := service_fields.effective_capabilities(spec):
+        if capabilities := service_fields.effective_linux_capabilities(spec):
             self._set_fact(declared, "capabilities", spec["cap_add"], capabilities)
         for node, loopback in service_fields.find_host_ip_bindings(spec["ports"]) if "ports" in spec else ():
             subject = f"{declared.name}.ports: {node.raw or 'host_ip'}"
@@ -443,7 +449,7 @@ class _ProjectTranslator:
         spec = service.mapping(name)
         for node, target, condition, confidence in [
             *dependencies.parse_depends_on(spec.get("depends_on")),
-            *dependencies.parse_links(spec.get("links")),
+            *dependencies.parse_compose_links(spec.get("links")),
         ]:
             if target not in self.names and dependencies.is_optional_dependency(node):
                 continue
@@ -490,7 +496,7 @@ _FIELDS: tuple[tuple[str, str, Callable[[YamlNode], Any]], ...] = (
     ("command", "command", lambda node: service_fields.parse_command(node, "command")),
     ("entrypoint", "entrypoint", lambda node: service_fields.parse_command(node, "entrypoint")),
     ("ports", "ports", service_fields.parse_ports),
-    ("expose", "ports", service_fields.parse_expose),
+    ("expose", "ports", service_fields.parse_exposed_ports),
     ("healthcheck", "health", service_fields.parse_healthcheck),
     ("deploy", "resources", service_fields.parse_resources),
     ("deploy", "replicas", service_fields.parse_replicas),

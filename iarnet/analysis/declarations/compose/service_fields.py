@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from iarnet.analysis.declarations.compose.merge import merge_definitions
+from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.quantities import (
     parse_cpu_millis,
     parse_duration_s,
@@ -41,7 +41,7 @@ def is_valid_env_name(name: str) -> bool:
     return _ENV_NAME.fullmatch(name) is not None
 
 
-def summarize_value(node: YamlNode) -> str:
+def summarize_for_evidence(node: YamlNode) -> str:
     """Return up to 200 characters that summarize a value in the analysis evidence."""
     if isinstance(node.value, list):
         return ", ".join(item.raw for item in node.value)[:200]
@@ -56,7 +56,7 @@ _LEGACY_RESOURCE_FIELDS = (
 )
 
 
-def normalize_legacy_fields(service: dict[str, YamlNode]) -> dict[str, YamlNode]:
+def normalize_legacy_compose_fields(service: dict[str, YamlNode]) -> dict[str, YamlNode]:
     """Move legacy fields such as `mem_limit` and `scale` under `deploy`. Explicit `deploy` values win."""
     service = _with_cpus_from_quota(service)
     legacy: dict[str, YamlNode] = {"replicas": service["scale"]} if "scale" in service else {}
@@ -73,7 +73,7 @@ def normalize_legacy_fields(service: dict[str, YamlNode]) -> dict[str, YamlNode]
         sections = {section: YamlNode(dict(found), node.path, node.line) for section, found in resources.items()}
         legacy["resources"] = YamlNode(dict(sections), node.path, node.line)
     deploy = service["deploy"].mapping("deploy") if "deploy" in service else {}
-    return service | {"deploy": YamlNode(merge_definitions(legacy, deploy), node.path, node.line)}
+    return service | {"deploy": YamlNode(merge_compose_definitions(legacy, deploy), node.path, node.line)}
 
 
 def _with_cpus_from_quota(service: dict[str, YamlNode]) -> dict[str, YamlNode]:
@@ -92,8 +92,8 @@ def _parse_microseconds(node: YamlNode) -> int:
     return int(text) if text.isdigit() else int(parse_duration_s(text, node.where) * 1_000_000)
 
 
-def parse_build(node: YamlNode, variables: Mapping[str, str]) -> BuildSpec:
-    """Parse `parse_build` in its short or long form. `variables` supplies build arguments that have no value."""
+def parse_compose_build(node: YamlNode, variables: Mapping[str, str]) -> BuildSpec:
+    """Parse `build` in its short or long form. `variables` supplies build arguments that have no value."""
     if not isinstance(node.value, dict):
         node = YamlNode({"context": node}, node.path, node.line)
     spec = node.mapping("build")
@@ -116,7 +116,7 @@ def parse_build(node: YamlNode, variables: Mapping[str, str]) -> BuildSpec:
 
 
 def parse_command(node: YamlNode, label: str) -> tuple[str, ...] | None:
-    """Parse `parse_command` or `entrypoint`. A string is split without a shell; null keeps the image's default."""
+    """Parse `command` or `entrypoint`. A string is split without a shell; null keeps the image's default."""
     if node.value is None:
         return None
     if isinstance(node.value, list):
@@ -125,7 +125,7 @@ def parse_command(node: YamlNode, label: str) -> tuple[str, ...] | None:
 
 
 def parse_ports(node: YamlNode) -> tuple[Port, ...]:
-    """Parse `parse_ports` and drop duplicates. Ports bound to a loopback address are not published."""
+    """Parse `ports` and drop duplicates. Ports bound to a loopback address are not published."""
     found: dict[tuple[int, bool], Port] = {}
     for item in node.items("ports"):
         overrides = {"publish": "no"} if _is_loopback(_host_ip(item)) else {}
@@ -134,8 +134,8 @@ def parse_ports(node: YamlNode) -> tuple[Port, ...]:
     return tuple(found.values())
 
 
-def parse_expose(node: YamlNode) -> tuple[Port, ...]:
-    """Parse `parse_expose` into ports that have no host port."""
+def parse_exposed_ports(node: YamlNode) -> tuple[Port, ...]:
+    """Parse `expose` into ports that have no host port."""
     found = [port for item in node.items("expose") for port in _short_ports(item)]
     return tuple(Port(port=port.port, protocol=port.protocol) for port in found)
 
@@ -143,7 +143,7 @@ def parse_expose(node: YamlNode) -> tuple[Port, ...]:
 def port_from_health_check(check: HealthCheck | None) -> Port | None:
     """Return the port of a localhost URL in a health check command, if there is one.
 
-    For a prebuilt image without `parse_ports`, nothing else in the Compose file reveals the port.
+    For a prebuilt image without `ports`, nothing else in the Compose file reveals the port.
     """
     found = _LOCALHOST_URL.search(" ".join(check.command)) if check else None
     return Port(port=int(found[1] or 80)) if found and int(found[1] or 80) < 65536 else None
@@ -213,7 +213,7 @@ def _count_gpus(node: YamlNode) -> int:
 
 
 def parse_deploy_mode(node: YamlNode) -> str | None:
-    """Return `parse_deploy_mode` if `deploy.mode` is a job mode, else None."""
+    """Return `job` if `deploy.mode` is a job mode, else None."""
     spec = node.mapping("deploy")
     return "job" if "mode" in spec and spec["mode"].raw in ("replicated-job", "global-job") else None
 
@@ -237,24 +237,24 @@ def parse_replicas(node: YamlNode) -> int | None:
     return number
 
 
-def effective_capabilities(service: Mapping[str, YamlNode]) -> tuple[str, ...]:
+def effective_linux_capabilities(service: Mapping[str, YamlNode]) -> tuple[str, ...]:
     """Return `cap_add` plus the default capabilities, or nothing if `cap_add` is empty.
 
     The defaults are omitted if `cap_drop` has `ALL` or the service sets `user`.
     """
-    added = parse_capabilities(service["cap_add"]) if "cap_add" in service else ()
-    dropped = parse_capabilities(service["cap_drop"]) if "cap_drop" in service else ()
+    added = parse_linux_capabilities(service["cap_add"]) if "cap_add" in service else ()
+    dropped = parse_linux_capabilities(service["cap_drop"]) if "cap_drop" in service else ()
     defaults = () if "ALL" in dropped or "user" in service or not added else sorted(UNPRIVILEGED_CAPABILITIES)
     return tuple(dict.fromkeys((*added, *defaults)))
 
 
-def parse_capabilities(node: YamlNode) -> tuple[str, ...]:
+def parse_linux_capabilities(node: YamlNode) -> tuple[str, ...]:
     """Parse a list of Linux capabilities into upper-case names without the `CAP_` prefix."""
     return tuple(item.text("cap_add").upper().removeprefix("CAP_") for item in node.items("cap_add"))
 
 
 def parse_environment(node: YamlNode, variables: Mapping[str, str]) -> dict[str, DeclaredEnvValue]:
-    """Parse `parse_environment` or build `args`. A name without a value takes it from `variables`, if set there."""
+    """Parse `environment` or build `args`. A name without a value takes it from `variables`, if set there."""
     if isinstance(node.value, dict):
         return {name: _env_value(value, name, variables) for name, value in node.value.items()}
     found: dict[str, DeclaredEnvValue] = {}
@@ -331,7 +331,7 @@ def _short_ports(item: YamlNode) -> list[Port]:
 
 
 def find_host_ip_bindings(node: YamlNode) -> Iterator[tuple[YamlNode, bool]]:
-    """Yield the `parse_ports` entries that bind a specific host address, and whether that address is loopback."""
+    """Yield the `ports` entries that bind a specific host address, and whether that address is loopback."""
     for item in node.items("ports"):
         if (host_ip := _host_ip(item)) and host_ip not in ("0.0.0.0", "::"):
             yield item, _is_loopback(host_ip)

@@ -9,7 +9,7 @@ from iarnet.analysis.declarations.dockerfile.stages import (
     EPHEMERAL_DIRECTORIES,
     DockerfileStage,
     find_dockerfile_stage,
-    is_populated_by_image,
+    is_directory_populated_by_image,
 )
 from iarnet.models.component import BuildSpec
 
@@ -59,7 +59,11 @@ def _data_directory_of(path: str) -> str | None:
 
 def _is_mountable(files: RepoFiles, build: BuildSpec, stage: DockerfileStage, directory: str) -> bool:
     """Return whether a volume can be mounted at `directory` without hiding files of the image."""
-    if directory.startswith(_SYSTEM_DIRECTORIES) or directory == "/" or is_populated_by_image(stage, directory):
+    if (
+        directory.startswith(_SYSTEM_DIRECTORIES)
+        or directory == "/"
+        or is_directory_populated_by_image(stage, directory)
+    ):
         return False
     destinations = [
         destination

@@ -3,21 +3,21 @@
 import posixpath
 import re
 
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import (
     is_generic_source_dir,
     make_unique_name,
     name_from_directory,
+    split_into_word_set,
     to_component_name,
-    word_set,
 )
 from iarnet.analysis.declarations.dockerfile.stages import (
     VARIABLE_REFERENCE,
     DockerfileStage,
     expand_variables,
     parse_arg_instruction,
-    read_base_image,
-    read_dockerfile_facts,
+    read_base_image_and_env,
+    read_dockerfile_component_fields,
     read_dockerfile_instructions,
     read_dockerfile_stages,
 )
@@ -29,13 +29,15 @@ from iarnet.models.component import BuildSpec
 
 _MAX_DEPTH, _MAX_DEFAULT_DEPTH = 4, 6
 _DEFAULT_NAMES = ("Dockerfile", "Containerfile", "dockerfile", "containerfile")
-_FLAVORS = word_set(
+_FLAVORS = split_into_word_set(
     "alpine debian ubuntu slim buster bullseye bookworm trixie focal jammy noble default distroless full "
     "rootless cuda gpu amd64 x86 64 arm arm64 armv6 armv7 armv8 aarch64"
 )
 """Suffixes that name the same application on a different base image or architecture."""
-_CHANNELS = word_set("edge stable latest nightly release")
-DEVELOPMENT_VARIANTS = word_set("dev development local test tests testing ci debug base build builder lint docs")
+_CHANNELS = split_into_word_set("edge stable latest nightly release")
+DEVELOPMENT_VARIANTS = split_into_word_set(
+    "dev development local test tests testing ci debug base build builder lint docs"
+)
 
 
 class DockerfileReader:
@@ -47,9 +49,9 @@ class DockerfileReader:
     name = "dockerfile"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the components that Dockerfiles build, or None if there are none."""
-        declaration = Declaration()
+        declaration = DeclarationResult()
         plain = {posixpath.dirname(path) or "." for path in _candidates(files) if is_default_dockerfile(path)}
         for path in _candidates(files):
             directory = infer_project_directory(files, path)
@@ -61,7 +63,7 @@ class DockerfileReader:
                 self._add(declaration, files, path, directory, name)
         return declaration if declaration.components or declaration.warnings else None
 
-    def _add(self, declaration: Declaration, files: RepoFiles, path: str, directory: str, label: str) -> None:
+    def _add(self, declaration: DeclarationResult, files: RepoFiles, path: str, directory: str, label: str) -> None:
         if warning := check_dockerfile_buildable(files, path):
             declaration.warnings.append(warning)
             return
@@ -69,7 +71,7 @@ class DockerfileReader:
         name = name or (name_from_directory(directory) if directory != "." else "")
         target = infer_build_target(files, path)
         try:
-            facts, evidence = read_dockerfile_facts(files, path, target)
+            facts, evidence = read_dockerfile_component_fields(files, path, target)
         except InvalidComponent as error:
             if directory == ".":
                 raise
@@ -93,11 +95,11 @@ def _is_tool(files: RepoFiles, path: str, target: str | None) -> bool:
 def has_no_start_command(files: RepoFiles, build: BuildSpec) -> bool:
     """Return whether the image's only default command is a shell or a language REPL."""
     path = build.dockerfile
-    has_command = path and "start_command" in read_dockerfile_facts(files, path, build.target)[0]
+    has_command = path and "start_command" in read_dockerfile_component_fields(files, path, build.target)[0]
     return bool(path and not has_command and _base_image_name(files, path, build.target) in _IDLE_IMAGES)
 
 
-def is_third_party_wrapper(files: RepoFiles, path: str) -> bool:
+def is_third_party_dockerfile(files: RepoFiles, path: str) -> bool:
     """Return whether a Dockerfile uses no repository files, so it packages a third-party program."""
     text = (files.text(path) or "").lower()
     return not _copied_paths(files, path) and not any(
@@ -106,10 +108,10 @@ def is_third_party_wrapper(files: RepoFiles, path: str) -> bool:
 
 
 def _base_image_name(files: RepoFiles, path: str, target: str | None) -> str:
-    return posixpath.basename(read_base_image(files, path, target)[0].partition("@")[0].partition(":")[0])
+    return posixpath.basename(read_base_image_and_env(files, path, target)[0].partition("@")[0].partition(":")[0])
 
 
-_IDLE_IMAGES = word_set("alpine busybox centos debian fedora golang node python rust scratch ubuntu")
+_IDLE_IMAGES = split_into_word_set("alpine busybox centos debian fedora golang node python rust scratch ubuntu")
 
 
 def find_runnable_dockerfiles(files: RepoFiles) -> list[str]:
@@ -307,7 +309,7 @@ def _is_release_stage(stage: DockerfileStage) -> bool:
     return not name_parts.isdisjoint(_RELEASE_NAMES) and name_parts.isdisjoint(DEVELOPMENT_VARIANTS)
 
 
-_RELEASE_NAMES = word_set("release released production prod final")
+_RELEASE_NAMES = split_into_word_set("release released production prod final")
 
 
 def _required_build_arg(files: RepoFiles, path: str) -> str:
@@ -373,7 +375,7 @@ def _expand_source(files: RepoFiles, path: str, source: str) -> str:
     return posixpath.normpath(expand_variables(source, _arg_defaults(files, path)).lstrip("/"))
 
 
-_OUTPUT_DIRECTORIES = word_set("target build dist out bin publish .output")
+_OUTPUT_DIRECTORIES = split_into_word_set("target build dist out bin publish .output")
 _BINARY = re.compile(r"[a-z][a-z0-9_-]{1,60}(?:\.jar|\.war)?")
 """A top-level binary, as `go build` and GoReleaser produce. Scripts and configuration have other extensions."""
 
@@ -408,7 +410,7 @@ def _is_buildable_server(files: RepoFiles, path: str) -> bool:
     try:
         return (
             not _missing_artifact(files, path)
-            and "ports" in read_dockerfile_facts(files, path, infer_build_target(files, path))[0]
+            and "ports" in read_dockerfile_component_fields(files, path, infer_build_target(files, path))[0]
         )
     except InvalidComponent:
         return False

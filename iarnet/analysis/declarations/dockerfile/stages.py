@@ -48,7 +48,7 @@ class DockerfileStage:
     """The directories that its `RUN` instructions create or change the owner of."""
 
 
-def read_dockerfile_facts(
+def read_dockerfile_component_fields(
     files: RepoFiles, path: str, target: str | None = None
 ) -> tuple[dict[str, Any], list[FieldEvidence]]:
     """Return the `Component` fields that a Dockerfile declares, and the evidence for them.
@@ -76,7 +76,7 @@ def read_dockerfile_facts(
     return dict(stage.facts), list(stage.clues)
 
 
-def read_base_image(files: RepoFiles, path: str, target: str | None = None) -> tuple[str, dict[str, str]]:
+def read_base_image_and_env(files: RepoFiles, path: str, target: str | None = None) -> tuple[str, dict[str, str]]:
     """Return the external base image of a stage and its `ENV` variables."""
     stage = find_dockerfile_stage(files, path, target)
     return (stage.base, {name: stage.variables[name] for name in stage.env_lines}) if stage else ("", {})
@@ -252,11 +252,11 @@ EPHEMERAL_DIRECTORIES = ("/tmp", "/run", "/var/run", "/var/log", "/var/cache", "
 def _drop_populated_volumes(stage: DockerfileStage) -> None:
     """Drop volumes that the image populates, because those files must change with each new image."""
     volumes: tuple[Volume, ...] = stage.facts.pop("volumes", ())
-    if volumes_to_keep := [volume for volume in volumes if not is_populated_by_image(stage, volume.path)]:
+    if volumes_to_keep := [volume for volume in volumes if not is_directory_populated_by_image(stage, volume.path)]:
         stage.facts["volumes"] = tuple(volumes_to_keep)
 
 
-def is_populated_by_image(stage: DockerfileStage, directory: str) -> bool:
+def is_directory_populated_by_image(stage: DockerfileStage, directory: str) -> bool:
     """Return whether the stage copies anything but configuration or seed databases into `directory`."""
     return any(
         f"{destination}/".startswith(f"{directory}/") and not _CONFIG_OR_SEED_FILE.fullmatch(destination)

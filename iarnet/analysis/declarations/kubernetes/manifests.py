@@ -12,11 +12,11 @@ from dataclasses import dataclass, field
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.yaml_tree import (
     YamlNode,
-    get_node,
-    list_items,
+    get_yaml_node,
     parse_yaml_documents,
-    scalar_mapping,
-    scalar_text,
+    yaml_list_items,
+    yaml_scalar_mapping,
+    yaml_scalar_text,
 )
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
@@ -49,7 +49,7 @@ class KubernetesObject:
 
     def get(self, *keys: str) -> YamlNode | None:
         """Return the node at a path of keys, or None."""
-        return get_node(self.node, *keys)
+        return get_yaml_node(self.node, *keys)
 
     def pod_spec(self) -> YamlNode | None:
         """Return the pod spec of a Pod or of a workload's template."""
@@ -58,8 +58,8 @@ class KubernetesObject:
     def labels(self) -> dict[str, str]:
         """Return the labels of a workload's pods, or the selector of a Service."""
         if self.kind == "Service":
-            return scalar_mapping(self.get("spec", "selector"))
-        return scalar_mapping(
+            return yaml_scalar_mapping(self.get("spec", "selector"))
+        return yaml_scalar_mapping(
             self.get("metadata", "labels")
             if self.kind == "Pod"
             else self.get("spec", "template", "metadata", "labels")
@@ -87,10 +87,10 @@ class KubernetesManifests:
         manifest = self.objects.get((kind, name))
         if manifest is None:
             return {}
-        plain = scalar_mapping(manifest.get("data"))
+        plain = yaml_scalar_mapping(manifest.get("data"))
         if kind == "ConfigMap":
             return plain
-        return {key: _decode_base64(value) for key, value in plain.items()} | scalar_mapping(
+        return {key: _decode_base64(value) for key, value in plain.items()} | yaml_scalar_mapping(
             manifest.get("stringData")
         )
 
@@ -131,14 +131,17 @@ def _add_objects(text: str, path: str, manifest_set: KubernetesManifests) -> Non
         found = [
             item
             for document in parse_yaml_documents(text, path)
-            for item in (*list_items(get_node(document, "items")), document)
+            for item in (*yaml_list_items(get_yaml_node(document, "items")), document)
         ]
     except InvalidComponent as error:
         message = f"Cannot read {path}: {error.message[:200]}"
         manifest_set.warnings.append(AnalysisWarning(code="broken-manifest", message=message, file=path))
         return
     for node in found:
-        kind, name = scalar_text(get_node(node, "kind")), scalar_text(get_node(node, "metadata", "name"))
+        kind, name = (
+            yaml_scalar_text(get_yaml_node(node, "kind")),
+            yaml_scalar_text(get_yaml_node(node, "metadata", "name")),
+        )
         if kind in _KINDS and name:
             manifest_set.objects.setdefault((kind, name), KubernetesObject(kind, name, node))
 
@@ -154,12 +157,15 @@ def _read_kustomizations(files: RepoFiles, manifest_set: KubernetesManifests) ->
             continue
         directory = posixpath.dirname(path)
         for key in ("patches", "patchesStrategicMerge", "patchesJson6902"):
-            for item in list_items(get_node(document, key)):
-                patch_path = scalar_text(item) or scalar_text(get_node(item, "path"))
+            for item in yaml_list_items(get_yaml_node(document, key)):
+                patch_path = yaml_scalar_text(item) or yaml_scalar_text(get_yaml_node(item, "path"))
                 patches.add(posixpath.normpath(posixpath.join(directory, patch_path)))
-        for image in list_items(get_node(document, "images")):
-            name, tag = scalar_text(get_node(image, "name")), scalar_text(get_node(image, "newTag"))
-            new = scalar_text(get_node(image, "newName")) or name
+        for image in yaml_list_items(get_yaml_node(document, "images")):
+            name, tag = (
+                yaml_scalar_text(get_yaml_node(image, "name")),
+                yaml_scalar_text(get_yaml_node(image, "newTag")),
+            )
+            new = yaml_scalar_text(get_yaml_node(image, "newName")) or name
             manifest_set.images.setdefault(name, f"{new}:{tag}" if tag else new)
         patches.add(path)
     return frozenset(patches)

@@ -8,12 +8,12 @@ builds of code in this repository, and are skipped.
 import posixpath
 
 from iarnet.analysis import backing_services
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
-from iarnet.analysis.component_names import make_unique_name, to_component_name, word_set
-from iarnet.analysis.declarations.compose.dependencies import is_usable_alias
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.component_names import make_unique_name, split_into_word_set, to_component_name
+from iarnet.analysis.declarations.compose.dependencies import is_valid_host_alias
 from iarnet.analysis.declarations.dockerfile.reader import find_runnable_dockerfiles, infer_project_directory
-from iarnet.analysis.declarations.kubernetes.container_fields import read_container_facts
-from iarnet.analysis.declarations.kubernetes.helm_charts import read_helm_charts
+from iarnet.analysis.declarations.kubernetes.container_fields import parse_container_spec
+from iarnet.analysis.declarations.kubernetes.helm_values import read_helm_values
 from iarnet.analysis.declarations.kubernetes.manifests import (
     WORKLOAD_KINDS,
     KubernetesManifests,
@@ -25,13 +25,13 @@ from iarnet.analysis.declarations.kubernetes.service_addresses import (
     resolve_service_targets,
     rewrite_service_addresses,
 )
-from iarnet.analysis.declarations.yaml_tree import get_node, list_items, scalar_text
+from iarnet.analysis.declarations.yaml_tree import get_yaml_node, yaml_list_items, yaml_scalar_text
 from iarnet.analysis.directory_roles import find_manifests as program_files
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
 
 _MAX_DEPTH = 4
-_OFFICIAL_IMAGES = word_set(
+_OFFICIAL_IMAGES = split_into_word_set(
     "nginx httpd caddy traefik haproxy varnish adminer phpmyadmin mongo-express zookeeper consul vault"
 )
 
@@ -42,14 +42,14 @@ class KubernetesReader:
     name = "kubernetes"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the workloads as components, or None if the repository has none."""
-        declaration = Declaration()
+        declaration = DeclarationResult()
         manifests = load_kubernetes_manifests(files)
         declaration.warnings += manifests.warnings
         declared = _read_workloads(manifests, declaration.warnings)
         taken = {entry.name for entry in declared}
-        values = [entry for entry in read_helm_charts(files, declaration.warnings) if entry.name not in taken]
+        values = [entry for entry in read_helm_values(files, declaration.warnings) if entry.name not in taken]
         _match_to_sources(
             [*declared, *values], _source_directories(files), declaration, {entry.name for entry in values}
         )
@@ -75,7 +75,7 @@ def _read_workloads(manifests: KubernetesManifests, warnings: list[AnalysisWarni
     for declared in found:
         rewrite_service_addresses(declared, targets)
         named = dict.fromkeys(host.name for host in targets if host.component == declared.name)
-        if aliases := tuple(name for name in named if is_usable_alias(name, workloads)):
+        if aliases := tuple(name for name in named if is_valid_host_alias(name, workloads)):
             declared.facts["aliases"] = aliases
         if declared.name in exposed:
             declared.facts["publish"] = "auto"
@@ -87,20 +87,20 @@ def _read_workload(
 ) -> DeclaredComponent | None:
     containers = [
         entry
-        for entry in list_items(get_node(manifest.pod_spec(), "containers"))
-        if scalar_text(get_node(entry, "image"))
+        for entry in yaml_list_items(get_yaml_node(manifest.pod_spec(), "containers"))
+        if yaml_scalar_text(get_yaml_node(entry, "image"))
     ]
     if not containers:
         return None
-    image = scalar_text(get_node(containers[0], "image"))
-    facts, evidence = read_container_facts(manifest, containers[0], manifests)
+    image = yaml_scalar_text(get_yaml_node(containers[0], "image"))
+    facts, evidence = parse_container_spec(manifest, containers[0], manifests)
     facts["image"] = manifests.images.get(backing_services.split_image_reference(image)[0], image)
     if manifest.kind == "Job":
         facts["kind"] = "job"
     node = manifest.node
-    for other in [*containers[1:], *list_items(get_node(manifest.pod_spec(), "initContainers"))]:
+    for other in [*containers[1:], *yaml_list_items(get_yaml_node(manifest.pod_spec(), "initContainers"))]:
         message = (
-            f"Container {scalar_text(get_node(other, 'name'))} of {manifest.name} is skipped: sidecar and "
+            f"Container {yaml_scalar_text(get_yaml_node(other, 'name'))} of {manifest.name} is skipped: sidecar and "
             "init containers are not supported."
         )
         warnings.append(
@@ -125,7 +125,10 @@ def _source_directories(files: RepoFiles) -> dict[str, str]:
 
 
 def _match_to_sources(
-    declared: list[DeclaredComponent], directories: dict[str, str], declaration: Declaration, from_charts: set[str]
+    declared: list[DeclaredComponent],
+    directories: dict[str, str],
+    declaration: DeclarationResult,
+    from_charts: set[str],
 ) -> None:
     matched: dict[str, str] = {}
     for entry in list(declared):

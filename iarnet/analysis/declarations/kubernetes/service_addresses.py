@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from iarnet.analysis.base import DeclaredComponent
 from iarnet.analysis.declarations.kubernetes.manifests import KubernetesManifests, KubernetesObject
-from iarnet.analysis.declarations.yaml_tree import get_node, list_items, scalar_text
+from iarnet.analysis.declarations.yaml_tree import get_yaml_node, yaml_list_items, yaml_scalar_text
 from iarnet.models.component import EnvVar
 
 _EXTERNAL_TYPES = ("LoadBalancer", "NodePort")
@@ -41,7 +41,9 @@ def resolve_service_targets(
 def find_exposed_components(manifests: KubernetesManifests, targets: list[ServiceTarget]) -> set[str]:
     """Return the components behind an Ingress, a LoadBalancer or a NodePort."""
     exposed = {backend for ingress in manifests.of_kind("Ingress") for backend in _backends(ingress)}
-    exposed |= {s.name for s in manifests.of_kind("Service") if scalar_text(s.get("spec", "type")) in _EXTERNAL_TYPES}
+    exposed |= {
+        s.name for s in manifests.of_kind("Service") if yaml_scalar_text(s.get("spec", "type")) in _EXTERNAL_TYPES
+    }
     return {host.component for host in targets if host.name in exposed}
 
 
@@ -79,15 +81,18 @@ def _address(found: re.Match[str], host: ServiceTarget) -> str:
 
 
 def _port_mapping(service: KubernetesObject, workload: KubernetesObject) -> dict[str, str]:
-    containers = list_items(get_node(workload.pod_spec(), "containers"))
+    containers = yaml_list_items(get_yaml_node(workload.pod_spec(), "containers"))
     named = {
-        scalar_text(get_node(port, "name")): scalar_text(get_node(port, "containerPort"))
+        yaml_scalar_text(get_yaml_node(port, "name")): yaml_scalar_text(get_yaml_node(port, "containerPort"))
         for container in containers
-        for port in list_items(get_node(container, "ports"))
+        for port in yaml_list_items(get_yaml_node(container, "ports"))
     }
     found = {}
-    for port in list_items(service.get("spec", "ports")):
-        number, target = scalar_text(get_node(port, "port")), scalar_text(get_node(port, "targetPort"))
+    for port in yaml_list_items(service.get("spec", "ports")):
+        number, target = (
+            yaml_scalar_text(get_yaml_node(port, "port")),
+            yaml_scalar_text(get_yaml_node(port, "targetPort")),
+        )
         found[number] = named.get(target, target) or number
     return found
 
@@ -95,11 +100,12 @@ def _port_mapping(service: KubernetesObject, workload: KubernetesObject) -> dict
 def _backends(ingress: KubernetesObject) -> list[str]:
     paths = [
         path
-        for rule in list_items(ingress.get("spec", "rules"))
-        for path in list_items(get_node(rule, "http", "paths"))
+        for rule in yaml_list_items(ingress.get("spec", "rules"))
+        for path in yaml_list_items(get_yaml_node(rule, "http", "paths"))
     ]
-    backends = [ingress.get("spec", "defaultBackend"), *(get_node(path, "backend") for path in paths)]
+    backends = [ingress.get("spec", "defaultBackend"), *(get_yaml_node(path, "backend") for path in paths)]
     return [
-        scalar_text(get_node(workload, "service", "name")) or scalar_text(get_node(workload, "serviceName"))
+        yaml_scalar_text(get_yaml_node(workload, "service", "name"))
+        or yaml_scalar_text(get_yaml_node(workload, "serviceName"))
         for workload in backends
     ]

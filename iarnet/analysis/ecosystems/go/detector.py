@@ -9,30 +9,30 @@ from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.compile_stages import COMPILE_STAGE_NAME, CompileStages
 from iarnet.analysis.dockerfiles.go import GO_BINARY_PATH, GoBuild, generate_go_dockerfile, go_build_stages
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK_HOSTS,
-    CodeFacts,
-    PortProtocol,
-    SocketListener,
-    build_health_check,
-    collect_env_vars,
-    find_health_route,
-    find_primary_listener,
-    make_ports,
-)
-from iarnet.analysis.ecosystems.config_file_ports import find_configured_listener
+from iarnet.analysis.ecosystems.config_file_ports import find_listener_in_config_files
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.go.embedded_frontend import EmbeddedFrontend, find_embedded_frontend
+from iarnet.analysis.ecosystems.go.serve_subcommand import find_serve_subcommand
 from iarnet.analysis.ecosystems.go.source_scanner import (
     GoModule,
     find_sqlite_directories,
     read_go_module,
     scan_go_packages,
 )
-from iarnet.analysis.ecosystems.go.subcommands import find_serve_subcommand
-from iarnet.analysis.ecosystems.manifests import find_line, has_match, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, has_regex_match, join_path
 from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.scan_results import (
+    LOOPBACK_HOSTS,
+    PortProtocol,
+    SocketListener,
+    SourceScanResult,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+)
 from iarnet.models.component import ComponentKind
 
 VERSIONS = tuple(f"1.{minor}" for minor in range(21, 27))
@@ -127,7 +127,7 @@ def _cached_module(files: RepoFiles, module_root: str, evidence: EvidenceCollect
     return module
 
 
-def _cached_facts(files: RepoFiles, module: GoModule, directory: str) -> CodeFacts:
+def _cached_facts(files: RepoFiles, module: GoModule, directory: str) -> SourceScanResult:
     """Return the facts of a main package and the packages that it imports."""
     return files.memoize(
         f"go {module.root} {directory}", lambda: scan_go_packages(module, module.reachable_packages(directory))
@@ -227,7 +227,7 @@ def _service_profile(
     directories = module.reachable_packages(main.directory)
     facts = _cached_facts(files, module, main.directory)
     framework, default_port = _detect_framework(module, directories)
-    if config_listener := find_configured_listener(files, module.root, opens_port=bool(facts.listeners)):
+    if config_listener := find_listener_in_config_files(files, module.root, opens_port=bool(facts.listeners)):
         facts.listeners.insert(0, config_listener)
     listener = find_primary_listener(facts)
     kind = _component_kind(module, main, directories, facts, framework)
@@ -293,20 +293,26 @@ def _detect_framework(module: GoModule, directories: list[str]) -> tuple[str | N
 
 
 def _component_kind(
-    module: GoModule, main: _MainPackage, directories: list[str], facts: CodeFacts, framework: str | None
+    module: GoModule, main: _MainPackage, directories: list[str], facts: SourceScanResult, framework: str | None
 ) -> ComponentKind:
     has_serve_command = _has_serve_command(main)
     serves = has_serve_command or bool(facts.listeners) or (framework is not None and framework != "grpc")
     if serves and not (_WORKER_NAME.search(main.name) and not facts.listeners and not has_serve_command):
         return "web" if facts.serves_html else "api"
     loops = any(
-        has_match(_LONG_RUNNING, text) for directory in directories for text in module.packages[directory].values()
+        has_regex_match(_LONG_RUNNING, text)
+        for directory in directories
+        for text in module.packages[directory].values()
     )
     return "worker" if loops or _WORKER_NAME.search(main.name) else "job"
 
 
 def _select_port(
-    main: _MainPackage, facts: CodeFacts, listener: SocketListener | None, framework: str | None, default_port: int
+    main: _MainPackage,
+    facts: SourceScanResult,
+    listener: SocketListener | None,
+    framework: str | None,
+    default_port: int,
 ) -> tuple[int | None, PortProtocol]:
     if port := start_commands.parse_port(main.start):
         return port, "http"
@@ -333,11 +339,11 @@ def _record_evidence(
     evidence: EvidenceCollector,
 ) -> None:
     file, text = next((p, t) for p, t in module.packages[main.directory].items() if "func main()" in t)
-    line = find_line(text, "func main()")
+    line = find_line_number(text, "func main()")
     evidence.add("language", "go", file if module.synthesized else join_path(module.root, "go.mod"))
     evidence.add("start_command", main.start, file, line, 0.9)
     if framework:
-        evidence.add("framework", framework, file, find_line(text, "import"), 0.9)
+        evidence.add("framework", framework, file, find_line_number(text, "import"), 0.9)
     if port and listener and listener.port == port:
         evidence.add("ports", port, listener.file, listener.line)
     elif port:

@@ -9,7 +9,7 @@ from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.directory_roles import is_auxiliary_dir
 from iarnet.analysis.dockerfiles.node import NodeBuild
 from iarnet.analysis.ecosystems.go.source_scanner import GoModule
-from iarnet.analysis.ecosystems.manifests import find_matches, join_path
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path
 from iarnet.analysis.ecosystems.node.detector import detect_frontend_build
 
 _EMBED = re.compile(r"^[ \t]{0,9}//go:embed[ \t]+([^\n]{1,300})", re.MULTILINE)
@@ -58,7 +58,7 @@ def find_embedded_frontend(files: RepoFiles, module: GoModule, directories: list
 def _embed_targets(module: GoModule, directories: list[str]) -> Iterator[str]:
     for directory in directories:
         for text in module.packages[directory].values():
-            for found in find_matches(_EMBED, text):
+            for found in find_regex_matches(_EMBED, text):
                 stems = (re.split(r"[*?\[]", word.strip('"`').removeprefix("all:"))[0] for word in found[1].split())
                 yield from (normpath(join_path(directory, stem)) for stem in stems if stem.strip("/"))
 

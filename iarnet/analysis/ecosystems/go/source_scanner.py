@@ -6,15 +6,21 @@ from dataclasses import dataclass, field
 from posixpath import dirname
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import (
-    CodeFacts,
+from iarnet.analysis.ecosystems.evidence import EvidenceCollector
+from iarnet.analysis.ecosystems.manifests import (
+    find_regex_matches,
+    has_regex_match,
+    join_path,
+    line_number_at,
+    list_source_files,
+)
+from iarnet.analysis.ecosystems.scan_results import (
     PortProtocol,
     SocketListener,
+    SourceScanResult,
     may_contain_health_path,
     resolve_listener_ports,
 )
-from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_matches, has_match, join_path, line_at, list_source_files
 
 _MAX_SOURCE_CHARS = 300_000
 
@@ -144,10 +150,10 @@ def read_go_module(files: RepoFiles, root: str, evidence: EvidenceCollector) -> 
     for file in list_source_files(files, root, (".go",), ("go.mod",)):
         _read_file(files, module, file)
     used = _with_prefixes(module.import_paths(module.packages))
-    for found in find_matches(_REQUIRE, text):
+    for found in find_regex_matches(_REQUIRE, text):
         if not found[2] or found[1] in used:  # Without `go mod tidy`, direct dependencies are marked too.
             module.dependencies.add(found[1])
-            evidence.add("dependencies", found[1], path, line_at(text, found.start(1)))
+            evidence.add("dependencies", found[1], path, line_number_at(text, found.start(1)))
     return module
 
 
@@ -171,16 +177,16 @@ def _read_file(files: RepoFiles, module: GoModule, file: str) -> None:
         module.packages.setdefault(dirname(file) or ".", {})[file] = source
 
 
-def scan_go_packages(module: GoModule, directories: Iterable[str]) -> CodeFacts:
+def scan_go_packages(module: GoModule, directories: Iterable[str]) -> SourceScanResult:
     """Return the facts found in the given packages."""
-    facts = CodeFacts()
+    facts = SourceScanResult()
     for directory in directories:
         for path, text in module.packages[directory].items():
             _scan_env_vars(path, text, facts)
             _scan_listeners(path, text, facts)
             if may_contain_health_path(text):
                 _scan_routes(path, text, facts)
-            facts.serves_html = facts.serves_html or has_match(_HTML, text)
+            facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
     resolve_listener_ports(facts)
     return facts
 
@@ -188,18 +194,23 @@ def scan_go_packages(module: GoModule, directories: Iterable[str]) -> CodeFacts:
 def find_sqlite_directories(module: GoModule, directories: Iterable[str]) -> tuple[str, ...]:
     """Return the directories of the SQLite files that the packages open; SQLite doesn't create them."""
     texts = (
-        text for directory in directories for text in module.packages[directory].values() if has_match(_SQLITE, text)
+        text
+        for directory in directories
+        for text in module.packages[directory].values()
+        if has_regex_match(_SQLITE, text)
     )
-    return tuple(dict.fromkeys(found[1] for text in texts for found in find_matches(_SQLITE_PATH, text) if found[1]))
+    return tuple(
+        dict.fromkeys(found[1] for text in texts for found in find_regex_matches(_SQLITE_PATH, text) if found[1])
+    )
 
 
 def _is_main(texts: Iterable[str]) -> bool:
-    return any(has_match(_MAIN_PACKAGE, text) and has_match(_MAIN_FUNCTION, text) for text in texts)
+    return any(has_regex_match(_MAIN_PACKAGE, text) and has_regex_match(_MAIN_FUNCTION, text) for text in texts)
 
 
-def _scan_env_vars(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_env_vars(path: str, text: str, facts: SourceScanResult) -> None:
     checked: set[str] = set()
-    for found in find_matches(_ASSIGNED_ENV, text):
+    for found in find_regex_matches(_ASSIGNED_ENV, text):
         if found[1] == found[3]:
             checked.add(found[2])
             default = re.match(rf"{re.escape(found[1])}\s*=\s*\"([^\"\n]*)\"", found[4])
@@ -207,41 +218,51 @@ def _scan_env_vars(path: str, text: str, facts: CodeFacts) -> None:
                 re.match(r"log\.|panic|os\.Exit|return\b.*(?i:err)|slog\.Error|logger\.Fatal", found[4]) is not None
             )
             facts.record_env(
-                found[2], path, line_at(text, found.start()), required=fails, default=default[1] if default else None
+                found[2],
+                path,
+                line_number_at(text, found.start()),
+                required=fails,
+                default=default[1] if default else None,
             )
-    for found in find_matches(_GETENV, text):
+    for found in find_regex_matches(_GETENV, text):
         function = text[max(0, found.start() - 40) : found.end(1)].rpartition("\n")[2]
         function = re.split(r"\W", function)[-1]
         if found[2] not in checked and function not in ("Setenv", "Unsetenv"):
             default_text = found[3] if found[3] is not None else found[4]
             required = default_text is None and re.match(r"(?i:must|require)", function) is not None
-            facts.record_env(found[2], path, line_at(text, found.start()), required=required, default=default_text)
-    for found in find_matches(_ENV_MAP_KEY, text):
-        facts.record_env(found[1], path, line_at(text, found.start()))
-    for found in find_matches(_TAG, text):
+            facts.record_env(
+                found[2], path, line_number_at(text, found.start()), required=required, default=default_text
+            )
+    for found in find_regex_matches(_ENV_MAP_KEY, text):
+        facts.record_env(found[1], path, line_number_at(text, found.start()))
+    for found in find_regex_matches(_TAG, text):
         default = _TAG_DEFAULT.search(found[0])
         required = default is None and "required" in found[0]
         facts.record_env(
-            found[1], path, line_at(text, found.start()), required=required, default=default[1] if default else None
+            found[1],
+            path,
+            line_number_at(text, found.start()),
+            required=required,
+            default=default[1] if default else None,
         )
 
 
-def _scan_listeners(path: str, text: str, facts: CodeFacts) -> None:
-    for found in find_matches(_TAG, text):
+def _scan_listeners(path: str, text: str, facts: SourceScanResult) -> None:
+    for found in find_regex_matches(_TAG, text):
         default = _TAG_DEFAULT.search(found[0])
         line = text[text.rfind("\n", 0, found.start()) + 1 : found.end()]
         if default and (name := _FIELD.match(line)) and (port := re.search(r"(\d{2,5})$", default[1])):
             facts.named_ports[name[1]] = (int(port[1]), found[1])
-    for found in find_matches(_FLAG, text):
+    for found in find_regex_matches(_FLAG, text):
         if port := re.search(r"(\d{2,5})$", found[2]):
             facts.named_ports.setdefault("flag", (int(port[1]), None))
-    for found in find_matches(_LISTEN, text):
+    for found in find_regex_matches(_LISTEN, text):
         if listener := _parse_listener(path, text, found):
             facts.listeners.append(listener)
 
 
 def _parse_listener(path: str, text: str, found: re.Match[str]) -> SocketListener | None:
-    expression, line = found[1] if found[1] is not None else found[2], line_at(text, found.start())
+    expression, line = found[1] if found[1] is not None else found[2], line_number_at(text, found.start())
     call = found[0].split("(")[0]
     grpc = call == "net.Listen" and "google.golang.org/grpc" in text
     if (
@@ -298,10 +319,10 @@ def _resolve_port(expression: str, text: str, depth: int = 3) -> tuple[int | Non
     return None, None, name
 
 
-def _scan_routes(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_routes(path: str, text: str, facts: SourceScanResult) -> None:
     """Record health routes, except those of route groups, whose prefix is unknown."""
     groups = set(_GROUPS.findall(text))
     nested = '.Route("' in text
-    for found in find_matches(_ROUTE, text):
+    for found in find_regex_matches(_ROUTE, text):
         if found[1] not in groups and not nested:
-            facts.record_route(found[2], path, line_at(text, found.start()))
+            facts.record_route(found[2], path, line_number_at(text, found.start()))

@@ -4,8 +4,8 @@ import re
 from posixpath import basename, dirname
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import CodeFacts, SocketListener
-from iarnet.analysis.ecosystems.manifests import find_matches, join_path, line_at
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, join_path, line_number_at
+from iarnet.analysis.ecosystems.scan_results import SocketListener, SourceScanResult
 
 _PORT_KEYS = r"(?:server\.(?:http\.)?port|quarkus\.http\.port|micronaut\.server\.port)"
 _PROPERTY_PORT = re.compile(rf"^[ \t]*{_PORT_KEYS}[ \t]*[=:][ \t]*([^\n]{{1,200}})", re.MULTILINE)
@@ -20,7 +20,7 @@ _VERTX_PORT = re.compile(r"\"(?:http\.)?(?:server\.)?port\"\s{0,20}:\s{0,20}(\d{
 _PLACEHOLDER = re.compile(r"\$\{([A-Z][A-Z0-9_]*)(?::([^}\n]{0,300}))?\}")
 
 
-def scan_app_config(files: RepoFiles, root: str, facts: CodeFacts) -> None:
+def scan_java_app_config(files: RepoFiles, root: str, facts: SourceScanResult) -> None:
     """Add the facts in Spring, Quarkus, Micronaut, Ktor (HOCON) and Vert.x (JSON) config files to `facts`."""
     directory = join_path(root, "src/main/resources")
     config_paths = [join_path(directory, name) for name in _CONFIG_FILES]
@@ -77,40 +77,40 @@ def _config_server_files(files: RepoFiles, config_paths: list[str]) -> list[str]
     return [path for path in files.find_by_name(names) if "/src/main/resources/" in path or "config" in path.lower()]
 
 
-def _scan_properties(files: RepoFiles, path: str, facts: CodeFacts) -> None:
+def _scan_properties(files: RepoFiles, path: str, facts: SourceScanResult) -> None:
     """Record the `${NAME:default}` placeholders outside comments, and the server ports."""
     text = _COMMENT.sub("", files.text(path) or "")
-    for found in find_matches(_PLACEHOLDER, text):
-        line = line_at(text, found.start())
+    for found in find_regex_matches(_PLACEHOLDER, text):
+        line = line_number_at(text, found.start())
         facts.record_env(found[1], path, line, required=found[2] is None, default=found[2])
     if match := _GRPC_PORT.search(text):
-        line = line_at(text, match.start(1))
+        line = line_number_at(text, match.start(1))
         facts.listeners.append(SocketListener(path, line, int(match[1]), protocol="grpc"))
     if match := _PROPERTY_PORT.search(text) or _YAML_PORT.search(text):
         variable, digits = _PLACEHOLDER.search(match[1]), re.search(r"(\d{2,5})\D*$", match[1])
         port = int(digits[1]) if digits and 0 < int(digits[1]) < 65536 else None
-        line = line_at(text, match.start(1))
+        line = line_number_at(text, match.start(1))
         facts.listeners.insert(0, SocketListener(path, line, port, variable[1] if variable else None))
 
 
 _COMMENT = re.compile(r"^[ \t]{0,200}#[^\n]*", re.MULTILINE)
 
 
-def _scan_hocon(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_hocon(path: str, text: str, facts: SourceScanResult) -> None:
     """Record Ktor's port and the environment variable that overrides it, if any."""
     if "ktor" in text and (match := _HOCON_PORT.search(text)):
         variable = _HOCON_PORT_VARIABLE.search(text)
-        line = line_at(text, match.start(1))
+        line = line_number_at(text, match.start(1))
         facts.listeners.insert(0, SocketListener(path, line, int(match[1]), variable[1] if variable else None))
         if variable:
             facts.record_env(variable[1], path, line, default=match[1])
 
 
-def _scan_vertx(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_vertx(path: str, text: str, facts: SourceScanResult) -> None:
     """Record the port that `config().getInteger("http.port")` would return."""
     found = _VERTX_PORT.search(text[:100_000])
     if found and path.endswith(".json") and 0 < int(found[1]) < 65536:
-        facts.listeners.insert(0, SocketListener(path, line_at(text, found.start()), int(found[1])))
+        facts.listeners.insert(0, SocketListener(path, line_number_at(text, found.start()), int(found[1])))
 
 
 _ABSOLUTE_PATH = re.compile(
@@ -127,7 +127,7 @@ def find_data_directories(files: RepoFiles, root: str) -> tuple[str, ...]:
         (".xml", ".properties", ".yml", ".yaml"), join_path(root, "src/main/resources"), 1
     ):
         if basename(path).startswith(("application", "log")):
-            for match in find_matches(_ABSOLUTE_PATH, _COMMENT.sub("", files.text(path) or "")):
+            for match in find_regex_matches(_ABSOLUTE_PATH, _COMMENT.sub("", files.text(path) or "")):
                 found.add(match[1] if "." not in basename(match[1]) else dirname(match[1]))
     return tuple(sorted(found))
 
@@ -150,7 +150,7 @@ def find_loopback_binding(files: RepoFiles, root: str) -> tuple[str, int, str] |
         text = files.text(path) or ""
         is_server_config = (basename(path).startswith("application") or path.endswith(".kt")) and "/test/" not in path
         if is_server_config and (
-            found := next(find_matches(_LOOPBACK_BINDINGS["." + path.rpartition(".")[2]], text), None)
+            found := next(find_regex_matches(_LOOPBACK_BINDINGS["." + path.rpartition(".")[2]], text), None)
         ):
-            return path, line_at(text, found.start(1)), found[1]
+            return path, line_number_at(text, found.start(1)), found[1]
     return None

@@ -9,22 +9,12 @@ from posixpath import basename
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.java import JavaBuild, generate_java_dockerfile, generate_war_dockerfile
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.code_facts import (
-    CodeFacts,
-    HealthRoute,
-    SocketListener,
-    build_health_check,
-    collect_env_vars,
-    find_health_route,
-    find_primary_listener,
-    make_ports,
-)
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.java.app_config import (
     find_data_directories,
     find_loopback_binding,
-    scan_app_config,
+    scan_java_app_config,
 )
 from iarnet.analysis.ecosystems.java.manifests import (
     JavaProject,
@@ -35,15 +25,25 @@ from iarnet.analysis.ecosystems.java.manifests import (
 )
 from iarnet.analysis.ecosystems.java.war_servers import detect_war_runtime
 from iarnet.analysis.ecosystems.manifests import (
-    find_line,
-    find_matches,
-    has_match,
+    find_line_number,
+    find_regex_matches,
+    has_regex_match,
     join_path,
-    line_at,
+    line_number_at,
     list_source_files,
     read_json,
 )
 from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.scan_results import (
+    HealthRoute,
+    SocketListener,
+    SourceScanResult,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+)
 from iarnet.analysis.service_catalog import EMBEDDED_JAVA_DATABASES
 from iarnet.models.component import ComponentKind, Port
 
@@ -176,7 +176,7 @@ def _war_profile(
     files: RepoFiles,
     project: JavaProject,
     framework: str | None,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     start: str | None,
     evidence: EvidenceCollector,
 ) -> ProjectProfile:
@@ -189,7 +189,9 @@ def _war_profile(
     inside = war.file.removeprefix(join_path(project.context, "")) if war.file.endswith(".xml") else None
     evidence.add("language", "java", project.manifest)
     evidence.add("framework", framework or war.server.name, project.manifest)
-    evidence.add("start_command", command, project.manifest, find_line(files.text(project.manifest), "war"), 0.7)
+    evidence.add(
+        "start_command", command, project.manifest, find_line_number(files.text(project.manifest), "war"), 0.7
+    )
     evidence.add("ports", "/".join(str(port) for port in war.ports), war.file, war.line, 0.9 if war.line else 0.6)
     return ProjectProfile(
         root=project.root,
@@ -251,39 +253,39 @@ def _language(files: RepoFiles, root: str) -> str:
     return "kotlin" if paths and sum(path.endswith(".kt") for path in paths) * 2 > len(paths) else "java"
 
 
-def _scan_sources(files: RepoFiles, root: str) -> tuple[CodeFacts, _MainClass | None]:
-    facts, entries = CodeFacts(), []
+def _scan_sources(files: RepoFiles, root: str) -> tuple[SourceScanResult, _MainClass | None]:
+    facts, entries = SourceScanResult(), []
     for path in list_source_files(files, root, (".java", ".kt"), ("pom.xml", "build.gradle", "build.gradle.kts")):
         text = files.text(path) or ""
         _scan_file(path, text, facts)
-        if found := next(find_matches(_MAIN, text), None):
+        if found := next(find_regex_matches(_MAIN, text), None):
             package = _PACKAGE.search(text)
             name = basename(path).removesuffix(".java").replace(".kt", "Kt")
             qualified = f"{package[1]}.{name}" if package else name
-            entries.append(_MainClass(qualified, path, line_at(text, found.start())))
-    scan_app_config(files, root, facts)
+            entries.append(_MainClass(qualified, path, line_number_at(text, found.start())))
+    scan_java_app_config(files, root, facts)
     return facts, min(entries, key=lambda e: (e.file.count("/"), e.file), default=None)
 
 
-def _scan_file(path: str, text: str, facts: CodeFacts) -> None:
-    for found in find_matches(_GETENV, text):
-        facts.record_env(found[1] or found[2], path, line_at(text, found.start()), default=found[3])
-    for found in find_matches(_VALUE_ANNOTATION, text):
-        line = line_at(text, found.start())
+def _scan_file(path: str, text: str, facts: SourceScanResult) -> None:
+    for found in find_regex_matches(_GETENV, text):
+        facts.record_env(found[1] or found[2], path, line_number_at(text, found.start()), default=found[3])
+    for found in find_regex_matches(_VALUE_ANNOTATION, text):
+        line = line_number_at(text, found.start())
         facts.record_env(found[1], path, line, required=found[2] is None, default=found[2])
-    for found in find_matches(_LISTEN, text):
+    for found in find_regex_matches(_LISTEN, text):
         port, variable = _resolve_port(found, text)
         if port or variable:
-            facts.listeners.append(SocketListener(path, line_at(text, found.start()), port, variable))
-    for found in find_matches(_KTOR_SERVER, text):
+            facts.listeners.append(SocketListener(path, line_number_at(text, found.start()), port, variable))
+    for found in find_regex_matches(_KTOR_SERVER, text):
         port, variable = _resolve_port(found, text)
-        facts.listeners.append(SocketListener(path, line_at(text, found.start()), port, variable))
-    for found in find_matches(_CREATE_CONTEXT, text):
-        facts.record_route(found[1], path, line_at(text, found.start()))
+        facts.listeners.append(SocketListener(path, line_number_at(text, found.start()), port, variable))
+    for found in find_regex_matches(_CREATE_CONTEXT, text):
+        facts.record_route(found[1], path, line_number_at(text, found.start()))
     if len(re.findall(r"@RequestMapping\(", text)) <= 1 and "@RequestMapping" not in text.split("class ")[0]:
-        for found in find_matches(_MAPPING, text):
-            facts.record_route(found[1] or found[2], path, line_at(text, found.start()))
-    facts.serves_html = facts.serves_html or has_match(_HTML, text)
+        for found in find_regex_matches(_MAPPING, text):
+            facts.record_route(found[1] or found[2], path, line_number_at(text, found.start()))
+    facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
 
 
 _GRPC_STARTER = re.compile(r"(?<!client-)grpc-(?:server-)?spring-boot-starter$")
@@ -302,7 +304,7 @@ def _resolve_port(found: re.Match[str], text: str) -> tuple[int | None, str | No
     return int(digits[1]) if digits else None, (variable[1] or variable[2]) if variable else None
 
 
-def _component_kind(project: JavaProject, framework: str | None, facts: CodeFacts) -> ComponentKind:
+def _component_kind(project: JavaProject, framework: str | None, facts: SourceScanResult) -> ComponentKind:
     if framework == "spring-boot":
         serves = any(name.startswith(_WEB_STARTERS) or _GRPC_STARTER.search(name) for name in project.dependencies)
         serves = serves or bool(facts.listeners)
@@ -321,7 +323,7 @@ def _service_profile(
     files: RepoFiles,
     project: JavaProject,
     framework: str | None,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     entry: _MainClass | None,
     kind: ComponentKind,
     port: int | None,
@@ -341,7 +343,7 @@ def _service_profile(
     evidence.add("start_command", build.start, file, line, 0.9)
     if framework:
         group = next(group for name, group, _ in _FRAMEWORKS if name == framework)
-        evidence.add("framework", framework, project.manifest, find_line(files.text(project.manifest), group))
+        evidence.add("framework", framework, project.manifest, find_line_number(files.text(project.manifest), group))
     if port and listener and listener.port == port:
         evidence.add("ports", port, listener.file, listener.line)
     elif port:
@@ -380,7 +382,7 @@ def _vertx_conf_option(files: RepoFiles, listener: SocketListener) -> str:
     return f" -conf {shlex.quote(json.dumps(config))}" if config else ""
 
 
-def _use_framework_health_route(project: JavaProject, facts: CodeFacts) -> None:
+def _use_framework_health_route(project: JavaProject, facts: SourceScanResult) -> None:
     """Use the health path that a dependency provides; routes in the code may have an unknown prefix."""
     found = [path for artifact, path in _HEALTH_PATHS.items() if artifact in project.dependencies]
     if found:

@@ -7,7 +7,13 @@ import re
 from typing import Any
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import find_matches, get_mapping, join_path, line_at, read_toml
+from iarnet.analysis.ecosystems.manifests import (
+    find_regex_matches,
+    get_nested_mapping,
+    join_path,
+    line_number_at,
+    read_toml,
+)
 
 _ACCESSOR = re.compile(
     r"\b(?:implementation|api|compile|runtimeOnly|runtime|compileOnly|alias|platform)\b[ \t]{0,40}\(?[ \t]{0,40}"
@@ -15,7 +21,7 @@ _ACCESSOR = re.compile(
 )
 
 
-def resolve_catalog_references(files: RepoFiles, context: str, text: str) -> tuple[dict[str, int], set[str]]:
+def resolve_gradle_catalog_references(files: RepoFiles, context: str, text: str) -> tuple[dict[str, int], set[str]]:
     """Resolve the catalog accessors in the text of a build file.
 
     Returns:
@@ -24,17 +30,20 @@ def resolve_catalog_references(files: RepoFiles, context: str, text: str) -> tup
     if "libs." not in text:
         return {}, set()
     catalog = read_toml(files, join_path(context, "gradle/libs.versions.toml"))
-    libraries = {_normalize_alias(alias): found for alias, value in get_mapping(catalog, "libraries").items()
+    libraries = {_normalize_alias(alias): found for alias, value in get_nested_mapping(catalog, "libraries").items()
                  if (found := _module_coordinates(value))}  # fmt: skip
-    bundles = {_normalize_alias(alias): [name for name in value if isinstance(name, str)]
-               for alias, value in get_mapping(catalog, "bundles").items() if isinstance(value, list)}  # fmt: skip
-    plugins = {_normalize_alias(alias): found for alias, value in get_mapping(catalog, "plugins").items()
+    bundles = {
+        _normalize_alias(alias): [name for name in value if isinstance(name, str)]
+        for alias, value in get_nested_mapping(catalog, "bundles").items()
+        if isinstance(value, list)
+    }
+    plugins = {_normalize_alias(alias): found for alias, value in get_nested_mapping(catalog, "plugins").items()
                if (found := _plugin_id(value))}  # fmt: skip
     modules: dict[str, int] = {}
     used: set[str] = set()
-    for match in find_matches(_ACCESSOR, text):
+    for match in find_regex_matches(_ACCESSOR, text):
         kind, _, rest = match[1].partition(".")
-        line = line_at(text, match.start())
+        line = line_number_at(text, match.start())
         if kind == "plugins" and rest in plugins:
             used.add(plugins[rest])
         aliases = bundles.get(rest, []) if kind == "bundles" else [match[1]]

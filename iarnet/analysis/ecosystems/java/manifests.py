@@ -7,8 +7,14 @@ from xml.etree.ElementTree import Element
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.java.gradle_catalog import resolve_catalog_references
-from iarnet.analysis.ecosystems.manifests import find_line, find_matches, join_path, line_at, read_xml
+from iarnet.analysis.ecosystems.java.gradle_catalog import resolve_gradle_catalog_references
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    find_regex_matches,
+    join_path,
+    line_number_at,
+    read_xml,
+)
 
 VERSIONS = (8, 11, 17, 21, 25)
 DEFAULT_VERSION = 17
@@ -110,7 +116,7 @@ def _add_dependency(files: RepoFiles, project: JavaProject, element: Element, ev
     if not artifact or _element_text(element, "scope") in ("test", "provided"):
         return
     project.dependencies |= {artifact, f"{group}:{artifact}"}
-    line = find_line(files.text(project.manifest), f"<artifactId>{artifact}<")
+    line = find_line_number(files.text(project.manifest), f"<artifactId>{artifact}<")
     evidence.add("dependencies", f"{group}:{artifact}", project.manifest, line)
 
 
@@ -181,7 +187,7 @@ def _dependency_modules(files: RepoFiles, project: JavaProject) -> set[str]:
     """Return the directories of the modules that this one depends on: by `project(":a:b")` or by artifact ID."""
     if project.tool == "gradle":
         text = (files.text(project.manifest) or "")[:200_000]
-        paths = (found[1].strip(":").replace(":", "/") for found in find_matches(_GRADLE_PROJECT, text))
+        paths = (found[1].strip(":").replace(":", "/") for found in find_regex_matches(_GRADLE_PROJECT, text))
         return {join_path(project.context, path) for path in paths}
     if project.context == project.root:
         return set()
@@ -243,10 +249,10 @@ def _read_gradle(files: RepoFiles, root: str, name: str, evidence: EvidenceColle
     path, context = join_path(root, name), _gradle_context(files, root)
     project = JavaProject(root, context, "gradle", path)
     text = (files.text(path) or "")[:200_000]
-    for found in find_matches(_COORDINATES, text):
+    for found in find_regex_matches(_COORDINATES, text):
         project.dependencies |= {found[2], f"{found[1]}:{found[2]}"}
-        evidence.add("dependencies", f"{found[1]}:{found[2]}", path, line_at(text, found.start()))
-    modules, plugins = resolve_catalog_references(files, context, text)
+        evidence.add("dependencies", f"{found[1]}:{found[2]}", path, line_number_at(text, found.start()))
+    modules, plugins = resolve_gradle_catalog_references(files, context, text)
     for module, line in modules.items():
         project.dependencies |= {module.partition(":")[2], module}
         evidence.add("dependencies", module, path, line)

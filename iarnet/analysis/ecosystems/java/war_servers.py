@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.dockerfiles.java import LIBERTY, TOMCAT, WILDFLY, WarServer
 from iarnet.analysis.ecosystems.java.manifests import JavaProject
-from iarnet.analysis.ecosystems.manifests import join_path, line_at
+from iarnet.analysis.ecosystems.manifests import join_path, line_number_at
 
 
 @dataclass(frozen=True)
@@ -42,10 +42,10 @@ def detect_war_runtime(files: RepoFiles, project: JavaProject) -> WarRuntime:
     server_xml = (files.text(path) or "")[:300_000]
     endpoint = _ENDPOINT.search(server_xml)
     if endpoint and (found := _PORT_ATTRIBUTE.findall(endpoint[0])):
-        return WarRuntime(server, _valid_ports(found, server), path, line_at(server_xml, endpoint.start()))
+        return WarRuntime(server, _valid_ports(found, server), path, line_number_at(server_xml, endpoint.start()))
     option = _JBOSS_PORT_OPTION.search(text)
     if option:
-        line = line_at(text, option.start())
+        line = line_number_at(text, option.start())
         return WarRuntime(server, _valid_ports(_JBOSS_PORT_OPTION.findall(text)[:1], server), project.manifest, line)
     return WarRuntime(server, (server.port,), project.manifest)
 

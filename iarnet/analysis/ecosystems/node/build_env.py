@@ -9,8 +9,8 @@ import shlex
 from collections.abc import Iterator
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import CodeFacts
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
+from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 from iarnet.models.component import BROWSER_ENV_PREFIXES
 
 _SKIP_VALIDATION = "SKIP_ENV_VALIDATION"
@@ -36,7 +36,7 @@ _PLACEHOLDERS = (
 _DATABASE_VARIABLE = re.compile(r"\w*(?:DATABASE|DB|POSTGRES|PG|MYSQL|MONGO(?:DB)?|DIRECT)_?(?:PRISMA_)?UR[LI]\w*")
 
 
-def placeholder_build_env(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> tuple[str, ...]:
+def placeholder_build_env(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> tuple[str, ...]:
     """Return `NAME=value` placeholders for the variables that the code requires.
 
     Variables that a `.env` or framework config file mentions are skipped, because their values end up in the output.
@@ -61,7 +61,7 @@ def _placeholder_value(project: NodeProject, name: str) -> str:
     return next((value for pattern, value in _PLACEHOLDERS if pattern.fullmatch(name)), "1" * 32)
 
 
-def make_sveltekit_env_dynamic(project: NodeProject, facts: CodeFacts) -> Iterator[str]:
+def make_sveltekit_env_dynamic(project: NodeProject, facts: SourceScanResult) -> Iterator[str]:
     """Yield commands that make SvelteKit read `$env/static/private` variables at startup.
 
     SvelteKit otherwise inlines them at build time, where no deployment can change them.

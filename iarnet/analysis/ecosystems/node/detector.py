@@ -11,22 +11,10 @@ from iarnet.analysis.dockerfiles import static_site
 from iarnet.analysis.dockerfiles.node import NodeBuild, generate_node_dockerfile
 from iarnet.analysis.dockerfiles.static_site import NginxSite
 from iarnet.analysis.ecosystems import migration_commands, start_commands
-from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK_HOSTS,
-    CodeFacts,
-    PortProtocol,
-    SocketListener,
-    build_health_check,
-    collect_env_vars,
-    find_health_route,
-    find_primary_listener,
-    make_ports,
-    resolve_listener_ports,
-)
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.git_usage import build_uses_git
-from iarnet.analysis.ecosystems.manifests import find_line, get_string, join_path
+from iarnet.analysis.ecosystems.git_metadata_usage import build_uses_git
+from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path
 from iarnet.analysis.ecosystems.node.build_env import make_sveltekit_env_dynamic, placeholder_build_env
 from iarnet.analysis.ecosystems.node.entry_points import (
     NodeProcess,
@@ -35,7 +23,7 @@ from iarnet.analysis.ecosystems.node.entry_points import (
     infer_project_without_manifest,
     process_from_command,
     process_from_monorepo_app,
-    resolve_script,
+    resolve_package_script,
 )
 from iarnet.analysis.ecosystems.node.frameworks import (
     DOCS_GENERATORS,
@@ -44,7 +32,7 @@ from iarnet.analysis.ecosystems.node.frameworks import (
     detect_framework,
     find_dev_port,
     find_server_framework,
-    plan_serving,
+    plan_node_serving,
 )
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, find_parent_dependencies, read_node_project
 from iarnet.analysis.ecosystems.node.monorepo_apps import (
@@ -57,6 +45,18 @@ from iarnet.analysis.ecosystems.node.prisma import scan_prisma_datasource
 from iarnet.analysis.ecosystems.node.source_scanner import SOURCE_SUFFIXES, find_imported_packages, scan_node_sources
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
 from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
+from iarnet.analysis.ecosystems.scan_results import (
+    LOOPBACK_HOSTS,
+    PortProtocol,
+    SocketListener,
+    SourceScanResult,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+    resolve_listener_ports,
+)
 from iarnet.models.component import BROWSER_ENV_PREFIXES, ComponentKind, HealthCheck
 
 _WORKER_SCRIPT = re.compile(r"(?:start:)?(?:worker|workers|queue|consumer|scheduler|cron)(?::start|:prod)?")
@@ -120,7 +120,7 @@ def _monorepo_framework(member: MonorepoApp, project: NodeProject) -> NodeFramew
     return declared or (None if member.static_dir else find_server_framework(project))
 
 
-def _add_library_facts(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+def _add_library_facts(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> None:
     """Add the environment variables and named ports of the workspace libraries that the service imports."""
     for directory in find_workspace_libraries(files, project.context, project.root):
         library_facts = files.memoize(
@@ -147,12 +147,12 @@ def detect_frontend_build(files: RepoFiles, root: str, into: str = "") -> NodeBu
     if project is None or framework is None or project.context != root:
         return None
     script, output = next(_scripts_writing_to(project, into), (None, None))
-    found = plan_serving(files, project, framework)
+    found = plan_node_serving(files, project, framework)
     output = output or found.output
     if output is None:
         return None
     process = NodeProcess("", "", project.manifest_path, serving=replace(found, output=output))
-    build = _build_options(files, project, framework, CodeFacts(), process, None, {})
+    build = _build_options(files, project, framework, SourceScanResult(), process, None, {})
     return replace(build, script=script or build.script, prune=False)
 
 
@@ -167,7 +167,7 @@ def _library_profile(
     files: RepoFiles,
     project: NodeProject,
     framework: NodeFramework | None,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     evidence: EvidenceCollector,
 ) -> ProjectProfile:
     return ProjectProfile(
@@ -193,7 +193,7 @@ def _service_profile(
     files: RepoFiles,
     project: NodeProject,
     framework: NodeFramework | None,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     process: NodeProcess,
     evidence: EvidenceCollector,
 ) -> ProjectProfile:
@@ -239,7 +239,7 @@ def _service_profile(
 
 
 def _select_port(
-    framework: NodeFramework | None, process: NodeProcess, facts: CodeFacts, dev_port: int | None
+    framework: NodeFramework | None, process: NodeProcess, facts: SourceScanResult, dev_port: int | None
 ) -> tuple[int | None, PortProtocol]:
     """Select the port. `dev_port` is from the project's development setup; it applies if a variable can set it."""
     if port := start_commands.parse_port(process.command) or process.serving.port:
@@ -253,7 +253,7 @@ def _select_port(
 
 
 def _component_kind(
-    framework: NodeFramework | None, facts: CodeFacts, process: NodeProcess, port: int | None
+    framework: NodeFramework | None, facts: SourceScanResult, process: NodeProcess, port: int | None
 ) -> ComponentKind:
     if kind := start_commands.infer_component_kind(process.command) or _script_kind(process):
         return kind
@@ -301,7 +301,7 @@ def _record_evidence(
         )
     if framework:
         marker = next((name for name in framework.markers if name in project.all_dependencies), framework.name)
-        evidence.add("framework", framework.name, project.manifest_path, find_line(text, f'"{marker}"'))
+        evidence.add("framework", framework.name, project.manifest_path, find_line_number(text, f'"{marker}"'))
     if listener and port and listener.port == port:
         evidence.add("ports", port, listener.file, listener.line)
     elif port:
@@ -315,7 +315,7 @@ def _record_evidence(
 def _health_check(
     files: RepoFiles,
     project: NodeProject,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     port: int | None,
     evidence: EvidenceCollector,
     *,
@@ -331,7 +331,7 @@ def _health_check(
     return build_health_check(facts, port)
 
 
-def _add_file_routes(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+def _add_file_routes(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> None:
     """Record the health routes of frameworks with file-based routing."""
     for name in ("health", "healthz"):
         for pattern, prefix in [(p, "/api") for p in _API_ROUTE_FILES] + [(p, "") for p in _ROOT_ROUTE_FILES]:
@@ -345,7 +345,7 @@ def _build_options(
     files: RepoFiles,
     project: NodeProject,
     framework: NodeFramework | None,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     process: NodeProcess,
     port: int | None,
     env_values: dict[str, str],
@@ -375,7 +375,7 @@ def _build_options(
         copy_source_first=project.has_install_scripts,
         may_need_compiler=not _NATIVE_ADDONS.isdisjoint(project.all_dependencies),
         directory=directory,
-        name=get_string(project.package, "name") or "",
+        name=get_nested_string(project.package, "name") or "",
         script=script,
         command=project.monorepo_build or (framework.build if framework and needs_build and not script else ""),
         turbo=project.turbo,
@@ -454,15 +454,19 @@ def _needs_dev_dependencies(project: NodeProject, executable: str, start: str) -
 
 
 def _worker_profiles(
-    files: RepoFiles, project: NodeProject, facts: CodeFacts, main: NodeProcess
+    files: RepoFiles, project: NodeProject, facts: SourceScanResult, main: NodeProcess
 ) -> list[ProjectProfile]:
     """Return a profile for each script other than the main one that runs a worker."""
     found = [name for name in project.scripts if _WORKER_SCRIPT.fullmatch(name) and name != main.script]
     profiles = []
     for name in found[:4]:
-        line = find_line(files.text(project.manifest_path), f'"{name}"')
+        line = find_line_number(files.text(project.manifest_path), f'"{name}"')
         process = NodeProcess(
-            format_script_command(project, name), resolve_script(project, name), project.manifest_path, line, name
+            format_script_command(project, name),
+            resolve_package_script(project, name),
+            project.manifest_path,
+            line,
+            name,
         )
         framework = None
         profiles.append(_service_profile(files, project, framework, facts, process, EvidenceCollector()))

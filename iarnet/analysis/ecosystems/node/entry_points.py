@@ -7,20 +7,20 @@ from posixpath import normpath
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.directory_roles import has_manifest
 from iarnet.analysis.dockerfiles import static_site
-from iarnet.analysis.ecosystems.code_facts import CodeFacts
-from iarnet.analysis.ecosystems.manifests import find_line, get_string, join_path, list_file_names
+from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_string, join_path, list_file_names
 from iarnet.analysis.ecosystems.node.frameworks import (
     BUNDLERS,
     SERVER_FRAMEWORKS,
     SINGLE_PAGE_APP,
     NodeFramework,
-    ServingPlan,
+    NodeServingPlan,
     detect_framework,
-    lacks_production_start,
-    plan_serving,
+    lacks_production_start_script,
+    plan_node_serving,
 )
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, has_workspaces
 from iarnet.analysis.ecosystems.node.monorepo_apps import MonorepoApp, is_nx_library, list_monorepo_apps
+from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 
 _ENTRY_FILES = tuple(
     f"{prefix}{name}.{suffix}"
@@ -66,7 +66,7 @@ class NodeProcess:
     file: str
     line: int | None = None
     script: str | None = None
-    serving: ServingPlan = field(default_factory=ServingPlan)
+    serving: NodeServingPlan = field(default_factory=NodeServingPlan)
     extra_packages: tuple[str, ...] = ()
 
 
@@ -83,24 +83,24 @@ def process_from_command(project: NodeProject, start: str) -> NodeProcess:
     """Return the process for a declared start command, resolving scripts such as `npm start`."""
     found = re.fullmatch(r"(?:npm|pnpm|yarn|bun)\s+(?:run\s+)?([\w:.-]+)", start.strip())
     script = found[1] if found and found[1] in project.scripts else None
-    run = resolve_script(project, script) if script else start
+    run = resolve_package_script(project, script) if script else start
     return NodeProcess(start, run, project.manifest_path, script=script)
 
 
 def process_from_monorepo_app(files: RepoFiles, app: MonorepoApp) -> NodeProcess:
     """Return the process of an application that Nx or the Nest CLI builds."""
-    line = find_line(files.text(app.file), f'"{app.build.split()[2]}"')
+    line = find_line_number(files.text(app.file), f'"{app.build.split()[2]}"')
     # Nx refuses to build if the project's Nx Cloud account has expired.
     build_env = ("NX_NO_CLOUD=true",) if app.build.startswith("nx ") else ()
     if app.static_dir is None:
-        serving = ServingPlan(start=app.start, build_env=build_env)
+        serving = NodeServingPlan(start=app.start, build_env=build_env)
         return NodeProcess(app.start, app.start, app.file, line, serving=serving)
-    serving = ServingPlan(output=app.static_dir, site=SINGLE_PAGE_APP, build_env=build_env)
+    serving = NodeServingPlan(output=app.static_dir, site=SINGLE_PAGE_APP, build_env=build_env)
     return NodeProcess(static_site.NGINX_COMMAND, "", app.file, line, serving=serving)
 
 
 def find_main_process(
-    files: RepoFiles, project: NodeProject, framework: NodeFramework | None, facts: CodeFacts
+    files: RepoFiles, project: NodeProject, framework: NodeFramework | None, facts: SourceScanResult
 ) -> NodeProcess | None:
     """Return the package's main process, or None for a library or the root of a monorepo.
 
@@ -115,7 +115,7 @@ def find_main_process(
     if (
         framework
         and framework.serves_html
-        and (framework.name not in BUNDLERS or lacks_production_start(project) or not facts.listeners)
+        and (framework.name not in BUNDLERS or lacks_production_start_script(project) or not facts.listeners)
     ):
         return _framework_process(files, project, framework, facts)
     return _script_process(files, project) or _entry_file_process(files, project, facts)
@@ -141,7 +141,7 @@ def _is_monorepo_root(files: RepoFiles, project: NodeProject) -> bool:
 
 def _is_runnable_root(files: RepoFiles, project: NodeProject) -> bool:
     """Return whether a workspace root is private, has its own entry file, and has only libraries as members."""
-    entry = get_string(project.package, "main") or get_string(project.package, "module")
+    entry = get_nested_string(project.package, "main") or get_nested_string(project.package, "module")
     if not (project.package.get("private") and entry and files.exists(join_path(project.root, normpath(entry)))):
         return False
     members = [path for path in files.find_by_name(("package.json",), project.root, 4) if "/" in path][:80]
@@ -149,15 +149,17 @@ def _is_runnable_root(files: RepoFiles, project: NodeProject) -> bool:
 
 
 def _framework_process(
-    files: RepoFiles, project: NodeProject, framework: NodeFramework, facts: CodeFacts
+    files: RepoFiles, project: NodeProject, framework: NodeFramework, facts: SourceScanResult
 ) -> NodeProcess | None:
-    found = plan_serving(files, project, framework)
-    has_custom_server = not lacks_production_start(project) and not _PREVIEW_COMMAND.match(project.scripts["start"])
+    found = plan_node_serving(files, project, framework)
+    has_custom_server = not lacks_production_start_script(project) and not _PREVIEW_COMMAND.match(
+        project.scripts["start"]
+    )
     if found.output is not None and not (has_custom_server and facts.listeners and framework.name in BUNDLERS):
-        line = find_line(files.text(project.manifest_path), '"build"')
+        line = find_line_number(files.text(project.manifest_path), '"build"')
         return NodeProcess(static_site.NGINX_COMMAND, "", project.manifest_path, line, serving=found)
     if has_custom_server and (process := _script_process(files, project)):
-        return replace(process, serving=ServingPlan(port=found.port))
+        return replace(process, serving=NodeServingPlan(port=found.port))
     return (
         NodeProcess(
             found.start, found.start, project.manifest_path, serving=found, extra_packages=found.extra_packages
@@ -172,12 +174,12 @@ def _script_process(files: RepoFiles, project: NodeProject) -> NodeProcess | Non
         text = project.scripts.get(script)
         if text and not (
             script == "start"
-            and (_DEV_START_COMMAND.match(text) or _WATCH_COMMAND.match(resolve_script(project, script)))
+            and (_DEV_START_COMMAND.match(text) or _WATCH_COMMAND.match(resolve_package_script(project, script)))
         ):
-            line = find_line(files.text(project.manifest_path), f'"{script}"')
+            line = find_line_number(files.text(project.manifest_path), f'"{script}"')
             return NodeProcess(
                 format_script_command(project, script),
-                resolve_script(project, script),
+                resolve_package_script(project, script),
                 project.manifest_path,
                 line,
                 script,
@@ -201,7 +203,7 @@ def format_script_command(project: NodeProject, script: str) -> str:
     return f"{project.manager} run {script}"
 
 
-def resolve_script(project: NodeProject, script: str) -> str:
+def resolve_package_script(project: NodeProject, script: str) -> str:
     """Return the command behind a package script, without nodemon or `cross-env`.
 
     This keeps the package manager from standing between the container engine and the process. Scripts with hooks or
@@ -229,7 +231,7 @@ _NODEMON_EXEC = re.compile(
 """The command that nodemon restarts on changes; code in an image never changes."""
 
 
-def _readme_process(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> NodeProcess | None:
+def _readme_process(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> NodeProcess | None:
     """Return the script that the README tells users to run, for a server without a `start` script."""
     if not facts.listeners or "start" in project.scripts:
         return None
@@ -238,7 +240,7 @@ def _readme_process(files: RepoFiles, project: NodeProject, facts: CodeFacts) ->
         if _RUNTIME_COMMAND.search(project.scripts.get(name, "")) and not _DEV_SCRIPT_NAME.search(name):
             return NodeProcess(
                 format_script_command(project, name),
-                resolve_script(project, name),
+                resolve_package_script(project, name),
                 project.manifest_path,
                 script=name,
             )
@@ -249,9 +251,9 @@ _RUNTIME_COMMAND = re.compile(r"(?:^|&& ?)(?:node|ts-node|tsx|babel-node|bun) ")
 _DEV_SCRIPT_NAME = re.compile(r"dev|test|watch|lint|build|seed|migrat|debug")
 
 
-def _entry_file_process(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> NodeProcess | None:
+def _entry_file_process(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> NodeProcess | None:
     """Return the process for `main` or a conventional entry file; in a library, the one that opens a port."""
-    main = get_string(project.package, "main") or get_string(project.package, "module")
+    main = get_nested_string(project.package, "main") or get_nested_string(project.package, "module")
     listed = [normpath(main), normpath(f"{main}.js"), normpath(f"{main}/index.js")] if main else []
     inside = [name for name in (*listed, *_ENTRY_FILES) if not name.startswith("..")]
     found = [name for name in inside if files.exists(join_path(project.root, name))]

@@ -7,7 +7,7 @@ from posixpath import normpath
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.dockerfiles.static_site import NginxSite
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.manifests import get_mapping, get_string, join_path, read_json
+from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path, read_json
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 
 SINGLE_PAGE_APP = NginxSite(fallback="/index.html")
@@ -33,7 +33,7 @@ class NodeFramework:
 
 
 @dataclass(frozen=True)
-class ServingPlan:
+class NodeServingPlan:
     """How a built project runs: as static assets in the directory `output`, or with the command `start`."""
 
     output: str | None = None
@@ -142,7 +142,7 @@ def detect_framework(files: RepoFiles, project: NodeProject) -> NodeFramework | 
     found = [
         f for f in FRAMEWORKS if project.all_dependencies & set(f.markers) and _is_framework_in_use(files, f, project)
     ]
-    if lacks_production_start(project) and any(f.name in BUNDLERS for f in found):
+    if lacks_production_start_script(project) and any(f.name in BUNDLERS for f in found):
         # A server library in `devDependencies` may only implement the development server.
         found = [f for f in found if f.name not in SERVER_FRAMEWORKS or project.dependencies & set(f.markers)]
     server = next((f for f in found if f.name in SERVER_FRAMEWORKS), None)
@@ -151,7 +151,7 @@ def detect_framework(files: RepoFiles, project: NodeProject) -> NodeFramework | 
     # A package that serves its own single-page application counts as a server.
     return (
         server
-        if found[0].name in ("create-react-app", "vue-cli", "angular") and not lacks_production_start(project)
+        if found[0].name in ("create-react-app", "vue-cli", "angular") and not lacks_production_start_script(project)
         else found[0]
     )
 
@@ -179,8 +179,8 @@ def _is_framework_in_use(files: RepoFiles, framework: NodeFramework, project: No
             _html_entry_points(files, project.root)
         )
     if framework.name == "webpack" and "html-webpack-plugin" in project.all_dependencies:
-        return lacks_production_start(project)
-    return framework.name not in BUNDLERS or (lacks_production_start(project) and "start" in project.scripts)
+        return lacks_production_start_script(project)
+    return framework.name not in BUNDLERS or (lacks_production_start_script(project) and "start" in project.scripts)
 
 
 _NEXT_PAGE_DIRS = ("app", "pages", "src/app", "src/pages")
@@ -192,13 +192,13 @@ def _html_entry_points(files: RepoFiles, root: str) -> list[str]:
     return files.find_by_name(("index.html",), root, 3)
 
 
-def lacks_production_start(project: NodeProject) -> bool:
+def lacks_production_start_script(project: NodeProject) -> bool:
     """Return whether the `start` script is missing or runs a development server."""
     start = project.scripts.get("start", "")
     return not start or bool(_DEV_SERVER_COMMAND.match(re.sub(r"^(?:cross-env\s+)?(?:\w+=\S+\s+)*", "", start)))
 
 
-def plan_serving(files: RepoFiles, project: NodeProject, framework: NodeFramework) -> ServingPlan:
+def plan_node_serving(files: RepoFiles, project: NodeProject, framework: NodeFramework) -> NodeServingPlan:
     """Return how the framework's conventions and config files run the project; empty for a plain server."""
     config = _read_config_scripts(files, project.root)
     if convention := _PLANNERS.get(framework.name):
@@ -208,13 +208,13 @@ def plan_serving(files: RepoFiles, project: NodeProject, framework: NodeFramewor
     if framework.name == "vite":
         flag = re.search(r"--outDir[= ][\"']?(?:\./)?([\w./-]+)", project.scripts.get("build", ""))
         found = flag or _OUT_DIR.search(config)
-        return ServingPlan(output=(found[1] if found else "dist"), site=SINGLE_PAGE_APP)
+        return NodeServingPlan(output=(found[1] if found else "dist"), site=SINGLE_PAGE_APP)
     if framework.name in DOCS_GENERATORS:
-        return ServingPlan(output=_docs_output_dir(files, project, framework.name), site=NginxSite())
+        return NodeServingPlan(output=_docs_output_dir(files, project, framework.name), site=NginxSite())
     output, site = _STATIC_OUTPUTS.get(framework.name, (None, None))
     # With `CI` set, Create React App treats lint warnings as errors, unlike on a developer's machine.
     build_env = ("CI=false",) if framework.name == "create-react-app" else ()
-    return ServingPlan(output=output, site=site, build_env=build_env)
+    return NodeServingPlan(output=output, site=site, build_env=build_env)
 
 
 DOCS_GENERATORS = ("vitepress", "vuepress")
@@ -289,62 +289,62 @@ def _read_config_scripts(files: RepoFiles, root: str) -> str:
     return "\n".join(texts)[:200_000]
 
 
-def _plan_next(project: NodeProject, config: str) -> ServingPlan:
+def _plan_next(project: NodeProject, config: str) -> NodeServingPlan:
     if re.search(r"output\s*:\s*[\"']export[\"']", config):
-        return ServingPlan(output="out", site=NginxSite())
-    return ServingPlan(start="next start")
+        return NodeServingPlan(output="out", site=NginxSite())
+    return NodeServingPlan(start="next start")
 
 
-def _plan_nuxt(project: NodeProject, config: str) -> ServingPlan:
+def _plan_nuxt(project: NodeProject, config: str) -> NodeServingPlan:
     if "nuxt generate" in project.scripts.get("build", "") or "nuxi generate" in project.scripts.get("build", ""):
-        return ServingPlan(output=".output/public", site=NginxSite())
-    return ServingPlan(start="node .output/server/index.mjs")
+        return NodeServingPlan(output=".output/public", site=NginxSite())
+    return NodeServingPlan(start="node .output/server/index.mjs")
 
 
-def _plan_remix(project: NodeProject, config: str) -> ServingPlan:
+def _plan_remix(project: NodeProject, config: str) -> NodeServingPlan:
     if re.search(r"ssr\s*:\s*false", config):
-        return ServingPlan(output="build/client", site=SINGLE_PAGE_APP)
+        return NodeServingPlan(output="build/client", site=SINGLE_PAGE_APP)
     serve = "react-router-serve" if "@react-router/dev" in project.all_dependencies else "remix-serve"
-    return ServingPlan(start=f"{serve} ./build/server/index.js")
+    return NodeServingPlan(start=f"{serve} ./build/server/index.js")
 
 
-def _plan_sveltekit(project: NodeProject, config: str) -> ServingPlan:
+def _plan_sveltekit(project: NodeProject, config: str) -> NodeServingPlan:
     if "adapter-static" in config:
         fallback = re.search(r"fallback\s*:\s*[\"']([\w./-]+)[\"']", config)
-        return ServingPlan(output="build", site=NginxSite(f"/{fallback[1]}" if fallback else None))
+        return NodeServingPlan(output="build", site=NginxSite(f"/{fallback[1]}" if fallback else None))
     if "adapter-node" in config:
-        return ServingPlan(start="node build")
+        return NodeServingPlan(start="node build")
     if "adapter-auto" in config or "adapter-auto" in " ".join(project.all_dependencies):
         # adapter-auto picks an adapter from the environment; this variable selects adapter-node.
-        return ServingPlan(start="node build", build_env=("GCP_BUILDPACKS=1",))
+        return NodeServingPlan(start="node build", build_env=("GCP_BUILDPACKS=1",))
     message = "The SvelteKit adapter builds no standalone server, so `vite preview` serves the app. Use adapter-node."
-    return ServingPlan(start="vite preview --host 0.0.0.0 --port 4173", port=4173, warning=message)
+    return NodeServingPlan(start="vite preview --host 0.0.0.0 --port 4173", port=4173, warning=message)
 
 
-def _plan_nitro(project: NodeProject, config: str) -> ServingPlan:
-    return ServingPlan(start="node .output/server/index.mjs")
+def _plan_nitro(project: NodeProject, config: str) -> NodeServingPlan:
+    return NodeServingPlan(start="node .output/server/index.mjs")
 
 
-def _plan_tanstack(project: NodeProject, config: str) -> ServingPlan:
+def _plan_tanstack(project: NodeProject, config: str) -> NodeServingPlan:
     """Return Nitro's server if it is used; otherwise the build is only a request handler, which srvx serves."""
     if "nitro" in config or "nitro" in project.all_dependencies or "vinxi" in project.all_dependencies:
-        return ServingPlan(start="node .output/server/index.mjs")
-    return ServingPlan(start="srvx --prod -s ../client dist/server/server.js", extra_packages=("srvx",))
+        return NodeServingPlan(start="node .output/server/index.mjs")
+    return NodeServingPlan(start="srvx --prod -s ../client dist/server/server.js", extra_packages=("srvx",))
 
 
-def _plan_astro(project: NodeProject, config: str) -> ServingPlan:
+def _plan_astro(project: NodeProject, config: str) -> NodeServingPlan:
     if "@astrojs/node" in config:
-        return ServingPlan(start="node ./dist/server/entry.mjs")
+        return NodeServingPlan(start="node ./dist/server/entry.mjs")
     if _ASTRO_SERVER_OUTPUT.search(config):
-        return ServingPlan(
+        return NodeServingPlan(
             start="node ./dist/server/entry.mjs", prebuild_commands=_astro_node_adapter_commands(project)
         )
-    return ServingPlan(output="dist", site=NginxSite())
+    return NodeServingPlan(output="dist", site=NginxSite())
 
 
 def _astro_node_adapter_commands(project: NodeProject) -> tuple[str, ...]:
     """Return commands that replace Astro's cloud adapter with the Node.js adapter of a matching version."""
-    version_range = get_string(project.package, "dependencies", "astro") or get_string(
+    version_range = get_nested_string(project.package, "dependencies", "astro") or get_nested_string(
         project.package, "devDependencies", "astro"
     )
     major = re.search(r"\d{1,3}", version_range or "")
@@ -366,17 +366,17 @@ _PLANNERS = {
 }  # fmt: skip
 
 
-def _plan_angular(files: RepoFiles, project: NodeProject) -> ServingPlan:
+def _plan_angular(files: RepoFiles, project: NodeProject) -> NodeServingPlan:
     """Return the output of the first application in `angular.json`, in its builder's directory layout."""
-    projects = get_mapping(read_json(files, join_path(project.root, "angular.json")), "projects")
+    projects = get_nested_mapping(read_json(files, join_path(project.root, "angular.json")), "projects")
     name, app_config = next(iter(projects.items()), ("app", {}))
-    build = get_mapping(app_config, "architect", "build") or get_mapping(app_config, "targets", "build")
+    build = get_nested_mapping(app_config, "architect", "build") or get_nested_mapping(app_config, "targets", "build")
     path = (
-        get_string(build, "options", "outputPath")
-        or get_string(build, "options", "outputPath", "base")
+        get_nested_string(build, "options", "outputPath")
+        or get_nested_string(build, "options", "outputPath", "base")
         or f"dist/{name}"
     )
-    has_browser_dir = (get_string(build, "builder") or "").endswith(":application")
-    if "@angular/ssr" in project.all_dependencies and get_mapping(build, "options").get("ssr"):
-        return ServingPlan(start=f"node {path}/server/server.mjs")
-    return ServingPlan(output=f"{path}/browser" if has_browser_dir else path, site=SINGLE_PAGE_APP)
+    has_browser_dir = (get_nested_string(build, "builder") or "").endswith(":application")
+    if "@angular/ssr" in project.all_dependencies and get_nested_mapping(build, "options").get("ssr"):
+        return NodeServingPlan(start=f"node {path}/server/server.mjs")
+    return NodeServingPlan(output=f"{path}/browser" if has_browser_dir else path, site=SINGLE_PAGE_APP)

@@ -10,9 +10,9 @@ from typing import Any
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
-    find_line,
-    get_mapping,
-    get_string,
+    find_line_number,
+    get_nested_mapping,
+    get_nested_string,
     get_string_list,
     join_path,
     list_file_names,
@@ -93,7 +93,7 @@ class NodeProject:
     def has_git_dependencies(self) -> bool:
         """Whether any dependency is installed from a Git repository instead of a registry."""
         specifiers = (
-            get_mapping(self.package, "dependencies") | get_mapping(self.package, "devDependencies")
+            get_nested_mapping(self.package, "dependencies") | get_nested_mapping(self.package, "devDependencies")
         ).values()
         return any(
             isinstance(version_range, str) and _GIT_SPECIFIER.match(version_range) for version_range in specifiers
@@ -129,23 +129,27 @@ def read_node_project(files: RepoFiles, root: str, evidence: EvidenceCollector) 
     package = read_json(files, join_path(root, name), strict=True)
     context = _workspace_root(files, root) or root
     project = NodeProject(root, context, package, manifest=name)
-    project.dependencies = {str(name) for name in get_mapping(package, "dependencies")}
-    project.dev_dependencies = {str(name) for name in get_mapping(package, "devDependencies")}
-    project.scripts = {name: text for name, text in get_mapping(package, "scripts").items() if isinstance(text, str)}
+    project.dependencies = {str(name) for name in get_nested_mapping(package, "dependencies")}
+    project.dev_dependencies = {str(name) for name in get_nested_mapping(package, "devDependencies")}
+    project.scripts = {
+        name: text for name, text in get_nested_mapping(package, "scripts").items() if isinstance(text, str)
+    }
     root_package = package if context == root else read_json(files, join_path(context, "package.json"), strict=True)
     _set_package_manager(files, project, root_package)
     project.version = _node_version(files, project, root_package, evidence)
     project.manifests = _install_files(files, project)
     project.has_install_scripts = any(
-        hook in get_mapping(owner, "scripts") for owner in (package, root_package) for hook in _INSTALL_SCRIPTS
+        hook in get_nested_mapping(owner, "scripts") for owner in (package, root_package) for hook in _INSTALL_SCRIPTS
     )
-    shared = get_mapping(root_package, "devDependencies") | get_mapping(root_package, "dependencies")
+    shared = get_nested_mapping(root_package, "devDependencies") | get_nested_mapping(root_package, "dependencies")
     turbo_config = next(
         (text for name in _TURBO_CONFIGS if (text := files.text(join_path(context, name))) is not None), None
     )
     project.turbo = "turbo" in shared and turbo_config is not None
     project.turbo_strict_env = '"tasks"' in (turbo_config or "")
-    test_only = (project.dev_dependencies | set(get_mapping(root_package, "devDependencies"))) - project.dependencies
+    test_only = (
+        project.dev_dependencies | set(get_nested_mapping(root_package, "devDependencies"))
+    ) - project.dependencies
     test_only |= {"cypress"} & (project.dependencies | set(shared))  # never needed at run time
     project.skip_download_env = tuple(
         _SKIP_DOWNLOAD_ENV[name] for name in sorted(_SKIP_DOWNLOAD_ENV.keys() & test_only)
@@ -165,7 +169,7 @@ def find_parent_dependencies(files: RepoFiles, project: NodeProject) -> dict[str
         if files.exists(join_path(directory, "package.json"))
     ]
     package = read_json(files, join_path(directories[0], "package.json")) if directories else {}
-    ranges = {} if has_workspaces(files, ".", package) else get_mapping(package, "dependencies")
+    ranges = {} if has_workspaces(files, ".", package) else get_nested_mapping(package, "dependencies")
     return {
         str(name): str(version_range)
         for name, version_range in ranges.items()
@@ -189,13 +193,13 @@ def _inherited_dependencies(files: RepoFiles, project: NodeProject) -> set[str]:
     while pending:
         for name in (pending.pop() & members.keys()) - visited:
             visited.add(name)
-            pending.append({str(each) for each in get_mapping(members[name], "dependencies")})
-    return {str(each) for name in visited for each in get_mapping(members[name], "dependencies")}
+            pending.append({str(each) for each in get_nested_mapping(members[name], "dependencies")})
+    return {str(each) for name in visited for each in get_nested_mapping(members[name], "dependencies")}
 
 
 def _workspace_members(files: RepoFiles, context: str) -> dict[str, dict[str, Any]]:
     paths = files.find_by_name(("package.json",), context, 4)[:MAX_MEMBERS]
-    return {get_string(found, "name") or path: found for path in paths if (found := read_json(files, path))}
+    return {get_nested_string(found, "name") or path: found for path in paths if (found := read_json(files, path))}
 
 
 def has_workspaces(files: RepoFiles, root: str, package: dict[str, Any]) -> bool:
@@ -221,7 +225,7 @@ def _workspace_root(files: RepoFiles, root: str) -> str | None:
 
 def _workspace_patterns(files: RepoFiles, directory: str) -> list[str]:
     declared = read_json(files, join_path(directory, "package.json")).get("workspaces")
-    listed = get_string_list(declared) + get_string_list(get_mapping(declared).get("packages"))
+    listed = get_string_list(declared) + get_string_list(get_nested_mapping(declared).get("packages"))
     return listed + re.findall(
         r"^[ \t]*-[ \t]*[\"']?([^\"'\s#]+)[\"']?[ \t]*$", _read_pnpm_workspace(files, directory), re.MULTILINE
     )
@@ -240,7 +244,9 @@ def _set_package_manager(files: RepoFiles, project: NodeProject, root_package: d
     The exact version is kept, because any other version would download the requested one.
     """
     file_names = list_file_names(files, project.context)
-    declared = re.match(r"(npm|pnpm|yarn|bun)@(\d+(?:\.\d+){0,2})", get_string(root_package, "packageManager") or "")
+    declared = re.match(
+        r"(npm|pnpm|yarn|bun)@(\d+(?:\.\d+){0,2})", get_nested_string(root_package, "packageManager") or ""
+    )
     locks = [(manager, lock) for manager, lock in _LOCK_FILES if lock in file_names]
     if declared:
         project.manager, project.manager_version = declared[1], declared[2]
@@ -272,7 +278,7 @@ def _node_version(
     ]
     ranges = [(path, files.text(path) or "") for path in paths]
     ranges += [
-        (project.manifest_path, get_string(owner, "engines", "node") or "")
+        (project.manifest_path, get_nested_string(owner, "engines", "node") or "")
         for owner in (project.package, root_package)
     ]
     if last := _max_version_for_node_sass(project):
@@ -285,7 +291,7 @@ def _node_version(
         return _LAST_LEGACY_OPENSSL_NODE
     for path, version_range in ranges:
         if version := nearest_node_version(version_range):
-            evidence.add("version", version, path, find_line(files.text(path), version_range.strip()))
+            evidence.add("version", version, path, find_line_number(files.text(path), version_range.strip()))
             return version
     return DEFAULT_VERSION
 
@@ -295,7 +301,9 @@ def _max_version_for_node_sass(project: NodeProject) -> int | None:
 
     Building `node-sass` from source needs Python 2.
     """
-    declared = get_mapping(project.package, "dependencies") | get_mapping(project.package, "devDependencies")
+    declared = get_nested_mapping(project.package, "dependencies") | get_nested_mapping(
+        project.package, "devDependencies"
+    )
     major = _MAJOR.search(str(declared.get("node-sass", "")))
     return _NODE_BY_NODE_SASS.get(int(major[1])) if major else None
 
@@ -326,7 +334,9 @@ def _needs_legacy_openssl(project: NodeProject) -> bool:
 
     Newer package managers need a newer Node.js.
     """
-    declared = get_mapping(project.package, "dependencies") | get_mapping(project.package, "devDependencies")
+    declared = get_nested_mapping(project.package, "dependencies") | get_nested_mapping(
+        project.package, "devDependencies"
+    )
     majors = {name: _MAJOR.search(str(declared[name])) for name in _FIRST_OPENSSL3_MAJOR.keys() & declared.keys()}
     if any("openssl-legacy-provider" in script for script in project.scripts.values()):
         return False  # Node.js 16 rejects this flag.
@@ -378,4 +388,4 @@ def record_dependencies(files: RepoFiles, project: NodeProject, evidence: Eviden
     """Record each production dependency with its manifest line."""
     text = files.text(project.manifest_path)
     for name in sorted(project.dependencies):
-        evidence.add("dependencies", name, project.manifest_path, find_line(text, f'"{name}"'))
+        evidence.add("dependencies", name, project.manifest_path, find_line_number(text, f'"{name}"'))

@@ -11,7 +11,7 @@ from typing import Any
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import get_mapping, get_string, list_file_names, read_json
+from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, list_file_names, read_json
 from iarnet.analysis.ecosystems.node.manifests import NodeProject, read_node_project, record_dependencies
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries, list_import_specifiers
 
@@ -76,7 +76,7 @@ def list_monorepo_apps(files: RepoFiles, context: str) -> dict[str, MonorepoApp]
 
 def is_nx_library(files: RepoFiles, root: str) -> bool:
     """Return whether Nx declares the directory as a library."""
-    return get_string(read_json(files, join(root, "project.json")), "projectType") == "library"
+    return get_nested_string(read_json(files, join(root, "project.json")), "projectType") == "library"
 
 
 def _discover_apps(files: RepoFiles, context: str) -> Iterator[MonorepoApp]:
@@ -91,14 +91,14 @@ def _discover_apps(files: RepoFiles, context: str) -> Iterator[MonorepoApp]:
 
 def _nest_apps(files: RepoFiles, context: str) -> Iterator[MonorepoApp]:
     path = normpath(join(context, "nest-cli.json"))
-    for name, config in get_mapping(read_json(files, path), "projects").items():
-        directory = get_string(config, "root")
+    for name, config in get_nested_mapping(read_json(files, path), "projects").items():
+        directory = get_nested_string(config, "root")
         if (
             directory
-            and get_string(config, "type") == "application"
+            and get_nested_string(config, "type") == "application"
             and files.paths(normpath(join(context, directory)))
         ):
-            start = f"node dist/{directory}/{get_string(config, 'entryFile') or 'main'}"
+            start = f"node dist/{directory}/{get_nested_string(config, 'entryFile') or 'main'}"
             root = normpath(join(context, directory))
             yield MonorepoApp(root, context, path, f"nest build {name}", start, framework="nest")
 
@@ -106,15 +106,15 @@ def _nest_apps(files: RepoFiles, context: str) -> Iterator[MonorepoApp]:
 def _nx_apps(files: RepoFiles, context: str) -> Iterator[MonorepoApp]:
     projects = dict[str, Any]()
     for name in ("workspace.json", "angular.json"):
-        projects |= get_mapping(read_json(files, normpath(join(context, name))), "projects")
+        projects |= get_nested_mapping(read_json(files, normpath(join(context, name))), "projects")
     name_by_root = {normpath(join(context, at)): name for name, at in projects.items() if isinstance(at, str)}
     for path in files.find_by_name(("project.json",), context, 5)[:MAX_PROJECTS]:
         config, root = read_json(files, path), dirname(path) or "."
-        name = name_by_root.get(root) or get_string(config, "name") or basename(root)
+        name = name_by_root.get(root) or get_nested_string(config, "name") or basename(root)
         if found := _nx_app(files, context, root, name, config, path):
             yield found
     for name, config in projects.items():
-        if directory := get_string(config, "root"):
+        if directory := get_nested_string(config, "root"):
             root = normpath(join(context, directory))
             if found := _nx_app(files, context, root, name, config, normpath(join(context, "workspace.json"))):
                 yield found
@@ -127,14 +127,14 @@ def _nx_app(
 
     The workspace root counts only if its build target names an executor.
     """
-    target = get_mapping(config, "targets", "build") or get_mapping(config, "architect", "build")
+    target = get_nested_mapping(config, "targets", "build") or get_nested_mapping(config, "architect", "build")
     if is_nx_library(files, root) or root.endswith("-e2e") or (root == context and "executor" not in target):
         return None
     tool, text = _build_tool(files, root, target)
     inside = root if context == "." else root[len(context) + 1 :]
     output = _output_dir(target, text, inside)
-    options = get_mapping(target, "options")
-    production = "production" in get_mapping(target, "configurations") and "defaultConfiguration" not in target
+    options = get_nested_mapping(target, "options")
+    production = "production" in get_nested_mapping(target, "configurations") and "defaultConfiguration" not in target
     build = f"nx build {name}" + (" --configuration=production" if production else "")
     if "next" in tool:
         start = f"next start {output if target else inside}"
@@ -157,14 +157,18 @@ def _build_tool(files: RepoFiles, root: str, target: dict[str, Any]) -> tuple[st
     for path in files.paths(root, 1):
         stem = basename(path).rpartition(".")[0]
         if stem in _TOOL_BY_CONFIG:
-            executor = get_string(target, "executor") or get_string(target, "builder") or _TOOL_BY_CONFIG[stem]
+            executor = (
+                get_nested_string(target, "executor") or get_nested_string(target, "builder") or _TOOL_BY_CONFIG[stem]
+            )
             return executor, (files.text(path) or "")[:50_000]
-    return get_string(target, "executor") or get_string(target, "builder") or "", ""
+    return get_nested_string(target, "executor") or get_nested_string(target, "builder") or "", ""
 
 
 def _output_dir(target: dict[str, Any], text: str, root: str) -> str:
     """Return the output directory relative to the workspace: from the target, else from the bundler's config."""
-    output_path = get_string(target, "options", "outputPath") or get_string(target, "options", "outputPath", "base")
+    output_path = get_nested_string(target, "options", "outputPath") or get_nested_string(
+        target, "options", "outputPath", "base"
+    )
     if output_path:
         output_path = output_path.replace("{workspaceRoot}/", "").replace("{projectRoot}", root)
         return normpath(output_path)

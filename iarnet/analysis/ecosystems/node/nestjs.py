@@ -4,8 +4,8 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from iarnet.analysis.ecosystems.code_facts import PortProtocol
-from iarnet.analysis.ecosystems.manifests import find_matches, line_at
+from iarnet.analysis.ecosystems.manifests import find_regex_matches, line_number_at
+from iarnet.analysis.ecosystems.scan_results import PortProtocol
 
 _CREATE_MICROSERVICE = re.compile(r"\bcreateMicroservice\b(?:<[^>\n]{0,80}>)?\(")
 _TRANSPORT = re.compile(r"\btransport\s{0,9}:\s{0,9}(?:Transport\.)?(\w{1,40})")
@@ -29,10 +29,10 @@ class NestMicroservice:
 
 def find_nest_microservices(text: str) -> Iterator[NestMicroservice]:
     """Yield the standalone microservices in a source file; those attached to a web server are ignored."""
-    for call in find_matches(_CREATE_MICROSERVICE, text):
+    for call in find_regex_matches(_CREATE_MICROSERVICE, text):
         options = text[call.end() : call.end() + _MAX_OPTIONS_CHARS]
         transport = _TRANSPORT.search(options)
-        line = line_at(text, call.start())
+        line = line_number_at(text, call.start())
         if transport and transport[1].upper() in _BROKERS:
             yield NestMicroservice(line, None)
         elif transport and transport[1].upper() == "GRPC":

@@ -7,9 +7,9 @@ import re
 from itertools import chain
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import CodeFacts
-from iarnet.analysis.ecosystems.manifests import find_line, find_matches
+from iarnet.analysis.ecosystems.manifests import find_line_number, find_regex_matches
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
+from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 from iarnet.analysis.repo_files import sort_by_depth
 
 _PACKAGES = frozenset({"@prisma/client", "prisma"})
@@ -21,7 +21,7 @@ _DRIVERS = {"postgresql": "pg", "postgres": "pg", "cockroachdb": "pg",
 """The driver package that is equivalent to each provider. SQLite needs no server."""
 
 
-def scan_prisma_datasource(files: RepoFiles, project: NodeProject, facts: CodeFacts) -> None:
+def scan_prisma_datasource(files: RepoFiles, project: NodeProject, facts: SourceScanResult) -> None:
     """Add the datasource's equivalent driver to `project`, and its URL variable to `facts`.
 
     The schema may belong to another member of the workspace.
@@ -33,10 +33,10 @@ def scan_prisma_datasource(files: RepoFiles, project: NodeProject, facts: CodeFa
     )
     for path in chain.from_iterable(paths):
         text = files.text(path) or ""
-        for source in find_matches(_DATASOURCE, text):
+        for source in find_regex_matches(_DATASOURCE, text):
             provider = _PROVIDER.search(source[1])
             if driver := _DRIVERS.get(provider[1] if provider else ""):
                 project.inherited.add(driver)
-            for variable in find_matches(_ENV_CALL, source[1]):
-                facts.record_env(variable[1], path, find_line(text, variable[0]) or 1, required=True)
+            for variable in find_regex_matches(_ENV_CALL, source[1]):
+                facts.record_env(variable[1], path, find_line_number(text, variable[0]) or 1, required=True)
             return

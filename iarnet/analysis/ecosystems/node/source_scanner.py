@@ -5,15 +5,20 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.code_facts import (
-    CodeFacts,
+from iarnet.analysis.ecosystems.manifests import (
+    find_regex_matches,
+    has_regex_match,
+    line_number_at,
+    list_source_files,
+)
+from iarnet.analysis.ecosystems.node.nestjs import find_nest_microservices
+from iarnet.analysis.ecosystems.scan_results import (
     PortProtocol,
     SocketListener,
+    SourceScanResult,
     may_contain_health_path,
     resolve_listener_ports,
 )
-from iarnet.analysis.ecosystems.manifests import find_matches, has_match, line_at, list_source_files
-from iarnet.analysis.ecosystems.node.nestjs import find_nest_microservices
 
 SOURCE_SUFFIXES = (
     ".js",
@@ -88,12 +93,12 @@ _HTML = re.compile(
 )
 
 
-def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> CodeFacts:
+def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> SourceScanResult:
     """Return the facts in the sources below `root`. With `fastify`, a server without a host binds to loopback."""
-    facts = CodeFacts()
+    facts = SourceScanResult()
     texts = list(_read_sources(files, root))
     versioned = any("enableVersioning" in text for _, text in texts)
-    prefixes = (found[1].strip("/") for _, text in texts for found in find_matches(_GLOBAL_PREFIX, text))
+    prefixes = (found[1].strip("/") for _, text in texts for found in find_regex_matches(_GLOBAL_PREFIX, text))
     prefix = next((f"/{prefix}" for prefix in prefixes), "")
     mounted = any(re.search(r"\bprefix\s*:", text) for _, text in texts)
     for path, text in texts:
@@ -103,7 +108,7 @@ def scan_node_sources(files: RepoFiles, root: str, *, fastify: bool) -> CodeFact
             _scan_routes(path, text, facts)
         if not versioned:
             _scan_nest_controllers(path, text, prefix, facts)
-        facts.serves_html = facts.serves_html or has_match(_HTML, text)
+        facts.serves_html = facts.serves_html or has_regex_match(_HTML, text)
     _make_oauth_optional(facts)
     resolve_listener_ports(facts)
     return facts
@@ -113,7 +118,7 @@ def find_imported_packages(files: RepoFiles, root: str, packages: set[str]) -> f
     """Return the subset of `packages` that the code imports at run time, ignoring type-only imports."""
     candidates = {name for name in packages if not name.startswith("@types/")}
     texts = [text for _, text in _read_sources(files, root)] if candidates else []
-    return frozenset(found[1] for text in texts for found in find_matches(_RUNTIME_IMPORT, text)) & candidates
+    return frozenset(found[1] for text in texts for found in find_regex_matches(_RUNTIME_IMPORT, text)) & candidates
 
 
 _RUNTIME_IMPORT = re.compile(
@@ -161,42 +166,46 @@ _LINE_COMMENT = re.compile(r"^[ \t]*//[^\n]*", re.MULTILINE)
 """A commented-out line. Removal keeps the newline, so that line numbers stay correct."""
 
 
-def _scan_env_vars(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_env_vars(path: str, text: str, facts: SourceScanResult) -> None:
     for pattern in (_ENV, _META_ENV):
-        for found in find_matches(pattern, text):
+        for found in find_regex_matches(pattern, text):
             name, default = found[1] or found[2], _literal(found, 4 if pattern is _ENV else 3)
             asserted = pattern is _ENV and found[3] is not None and default is None
-            facts.record_env(name, path, line_at(text, found.start()), required=asserted, default=default)
-    for found in find_matches(_DESTRUCTURED, text):
-        _scan_destructuring(path, line_at(text, found.start()), found[1], facts)
-    for found in find_matches(_CONFIG_GET, text):
+            facts.record_env(name, path, line_number_at(text, found.start()), required=asserted, default=default)
+    for found in find_regex_matches(_DESTRUCTURED, text):
+        _scan_destructuring(path, line_number_at(text, found.start()), found[1], facts)
+    for found in find_regex_matches(_CONFIG_GET, text):
         required = found[1] == "getOrThrow"
-        facts.record_env(found[2], path, line_at(text, found.start()), required=required, default=_literal(found, 3))
-    for found in find_matches(_STRAPI_ENV, text) if "{ env }" in text else ():
-        facts.record_env(found[1], path, line_at(text, found.start()), default=_literal(found, 2))
-    for found in find_matches(_ENV_HELPER, text):
-        facts.record_env(found[1], path, line_at(text, found.start()), default=_literal(found, 2))
-    for found in find_matches(_REQUIRED_CHECK, text):
-        facts.record_env(found[1], path, line_at(text, found.start()), required=True)
-    facts.optional_env |= {found[found.lastindex or 0] for found in find_matches(_PRESENCE_CHECK, text)}
+        facts.record_env(
+            found[2], path, line_number_at(text, found.start()), required=required, default=_literal(found, 3)
+        )
+    for found in find_regex_matches(_STRAPI_ENV, text) if "{ env }" in text else ():
+        facts.record_env(found[1], path, line_number_at(text, found.start()), default=_literal(found, 2))
+    for found in find_regex_matches(_ENV_HELPER, text):
+        facts.record_env(found[1], path, line_number_at(text, found.start()), default=_literal(found, 2))
+    for found in find_regex_matches(_REQUIRED_CHECK, text):
+        facts.record_env(found[1], path, line_number_at(text, found.start()), required=True)
+    facts.optional_env |= {found[found.lastindex or 0] for found in find_regex_matches(_PRESENCE_CHECK, text)}
     if "$env/" in text:
         _scan_sveltekit_env(path, text, facts)
     if "process.env" in text or "runtimeEnv" in text or "oi.object" in text:
         _scan_env_schema(path, text, facts)
 
 
-def _scan_sveltekit_env(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_sveltekit_env(path: str, text: str, facts: SourceScanResult) -> None:
     """Record the variables imported from SvelteKit's `$env` modules; the build fails without the public ones.
 
     See https://svelte.dev/docs/kit/$env-static-private.
     """
-    for found in find_matches(_SVELTEKIT_STATIC_ENV, text):
+    for found in find_regex_matches(_SVELTEKIT_STATIC_ENV, text):
         for name in re.findall(r"(?:^|,)\s{0,40}(\w+)", found[1]):
-            facts.record_env(name, path, line_at(text, found.start()), required=found[2] == "public")
+            facts.record_env(name, path, line_number_at(text, found.start()), required=found[2] == "public")
             facts.inlined_env.add(name)
-    for found in find_matches(_SVELTEKIT_DYNAMIC_ENV, text) if "$env/dynamic/" in text else ():
+    for found in find_regex_matches(_SVELTEKIT_DYNAMIC_ENV, text) if "$env/dynamic/" in text else ():
         required = found[1] is not None and "throw" in text[found.end() : found.end() + 20]
-        facts.record_env(found[2], path, line_at(text, found.start()), required=required, default=_literal(found, 3))
+        facts.record_env(
+            found[2], path, line_number_at(text, found.start()), required=required, default=_literal(found, 3)
+        )
 
 
 _SVELTEKIT_STATIC_ENV = re.compile(
@@ -205,7 +214,7 @@ _SVELTEKIT_STATIC_ENV = re.compile(
 _SVELTEKIT_DYNAMIC_ENV = re.compile(rf"(!\s{{0,9}})?\benv\.([A-Z]\w*){_DEFAULT}")
 
 
-def _make_oauth_optional(facts: CodeFacts) -> None:
+def _make_oauth_optional(facts: SourceScanResult) -> None:
     """Make OAuth credentials optional if there are several providers, as the operator picks some or none."""
     logins = {read.name for read in facts.env if _OAUTH_CREDENTIAL.fullmatch(read.name)}
     if len(logins) >= _MIN_OPTIONAL_OAUTH_VARIABLES:
@@ -216,7 +225,7 @@ def _literal(found: re.Match[str], first: int) -> str | None:
     return next((found[group] for group in range(first, first + 4) if found[group] is not None), None)
 
 
-def _scan_destructuring(path: str, line: int, inside: str, facts: CodeFacts) -> None:
+def _scan_destructuring(path: str, line: int, inside: str, facts: SourceScanResult) -> None:
     """Record the variables in `const { PORT = 3000, DATABASE_URL: url } = process.env`."""
     for part in inside.split(","):
         name, _, default = part.partition("=")
@@ -227,9 +236,9 @@ def _scan_destructuring(path: str, line: int, inside: str, facts: CodeFacts) -> 
             facts.named_ports[name] = (int(value), name)
 
 
-def _scan_env_schema(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_env_schema(path: str, text: str, facts: SourceScanResult) -> None:
     """Record the fields of an environment schema, such as `DATABASE_URL: z.string().url()` or NestJS with Joi."""
-    for found in find_matches(_SCHEMA, text):
+    for found in find_regex_matches(_SCHEMA, text):
         rule = _property_value(text[found.end() : found.end() + 2_000])
         rule = re.split(r"\s:\s", rule)[0] if found[2] else rule
         default = _SCHEMA_DEFAULT.search(rule)
@@ -238,7 +247,7 @@ def _scan_env_schema(path: str, text: str, facts: CodeFacts) -> None:
         value = default[1] if default else None
         if is_guarded:
             facts.optional_env.add(found[1])
-        facts.record_env(found[1], path, line_at(text, found.start(1)), required=not optional, default=value)
+        facts.record_env(found[1], path, line_number_at(text, found.start(1)), required=not optional, default=value)
         if value and value.isdigit() and found[1].endswith("PORT"):
             facts.named_ports[found[1]] = (int(value), found[1])
 
@@ -266,23 +275,23 @@ def _is_conditional(text: str, offset: int) -> bool:
 _MAX_LOOKBACK_CHARS = 5_000
 
 
-def _scan_listeners(path: str, text: str, facts: CodeFacts, *, fastify: bool) -> None:
-    for found in find_matches(_NAMED_PORT, text):
+def _scan_listeners(path: str, text: str, facts: SourceScanResult, *, fastify: bool) -> None:
+    for found in find_regex_matches(_NAMED_PORT, text):
         is_call = "(" in found[2] or found[2].startswith("[")
         port, env, _ = _resolve_port(found[2] if is_call else found[2].split(",")[0], text, 1)
         if (port and not _is_non_http_port(port)) or env:
             name = re.split(r"\W", text[max(0, found.start() - 60) : found.end(1)])[-1]
             facts.named_ports.setdefault(name, (port, env))
-    for found in find_matches(_LISTEN, text):
+    for found in find_regex_matches(_LISTEN, text):
         arguments = _call_arguments(text[found.end() : found.end() + 400])
         if listener := _parse_listener(
-            path, line_at(text, found.start()), found[0], arguments, text, fastify=fastify
+            path, line_number_at(text, found.start()), found[0], arguments, text, fastify=fastify
         ):
             facts.listeners.append(listener)
-    for found in find_matches(_GRPC, text):
+    for found in find_regex_matches(_GRPC, text):
         port, env, name = _resolve_port(found[1] or found[2], text)
         facts.listeners.append(
-            SocketListener(path, line_at(text, found.start()), port, env, protocol="grpc", port_symbol=name)
+            SocketListener(path, line_number_at(text, found.start()), port, env, protocol="grpc", port_symbol=name)
         )
     for each in find_nest_microservices(text):
         if each.port is None:
@@ -340,17 +349,17 @@ def _first_argument(arguments: str) -> str:
     return arguments
 
 
-def _scan_routes(path: str, text: str, facts: CodeFacts) -> None:
+def _scan_routes(path: str, text: str, facts: SourceScanResult) -> None:
     """Record health routes on the application object; those on a router have an unknown prefix."""
     owners = {"app", "server", "fastify", *_APPLICATION.findall(text)}
-    for found in find_matches(_ROUTE, text):
+    for found in find_regex_matches(_ROUTE, text):
         if found[1] in owners:
-            facts.record_route(found[2], path, line_at(text, found.start()))
-    for found in find_matches(_PATH_COMPARISON, text):
-        facts.record_route(found[1], path, line_at(text, found.start()))
+            facts.record_route(found[2], path, line_number_at(text, found.start()))
+    for found in find_regex_matches(_PATH_COMPARISON, text):
+        facts.record_route(found[1], path, line_number_at(text, found.start()))
 
 
-def _scan_nest_controllers(path: str, text: str, prefix: str, facts: CodeFacts) -> None:
-    for found in find_matches(_CONTROLLER, text):
+def _scan_nest_controllers(path: str, text: str, prefix: str, facts: SourceScanResult) -> None:
+    for found in find_regex_matches(_CONTROLLER, text):
         if re.search(r"@Get\(\s*\)", text):
-            facts.record_route(f"{prefix}/{found[1].strip('/')}", path, line_at(text, found.start()))
+            facts.record_route(f"{prefix}/{found[1].strip('/')}", path, line_number_at(text, found.start()))

@@ -6,9 +6,9 @@ from posixpath import dirname, normpath
 from iarnet.analysis import jsonc
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.manifests import (
-    find_matches,
-    get_mapping,
-    get_string,
+    find_regex_matches,
+    get_nested_mapping,
+    get_nested_string,
     get_string_list,
     join_path,
     list_source_files,
@@ -43,7 +43,9 @@ def list_import_specifiers(files: RepoFiles, root: str) -> frozenset[str]:
 def _scan_imports(files: RepoFiles, root: str) -> frozenset[str]:
     paths = list_source_files(files, root, _SOURCE_SUFFIXES, ("package.json", "project.json"))
     return frozenset(
-        found[1] for path in paths for found in find_matches(_IMPORT_SPECIFIER, (files.text(path) or "")[:200_000])
+        found[1]
+        for path in paths
+        for found in find_regex_matches(_IMPORT_SPECIFIER, (files.text(path) or "")[:200_000])
     )
 
 
@@ -51,14 +53,14 @@ def _directories_by_alias(files: RepoFiles, context: str) -> dict[str, str]:
     """Return library directories by TypeScript path alias and by package name."""
     found = {}
     for name in ("tsconfig.base.json", "tsconfig.json"):
-        options = get_mapping(_parse_jsonc(files.text(join_path(context, name))), "compilerOptions")
-        base = get_string(options, "baseUrl") or "."
-        for alias, targets in get_mapping(options, "paths").items():
+        options = get_nested_mapping(_parse_jsonc(files.text(join_path(context, name))), "compilerOptions")
+        base = get_nested_string(options, "baseUrl") or "."
+        for alias, targets in get_nested_mapping(options, "paths").items():
             target = next(iter(get_string_list(targets)), "")
             directory = re.split(r"/(?:src|lib|index\.\w+|\*)(?:/|$)", f"{target}/")[0].rstrip("/")
             found[alias.removesuffix("/*")] = normpath(join_path(context, normpath(join_path(base, directory))))
     for path in files.find_by_name(("package.json",), context, 4)[:MAX_LIBRARIES]:
-        package = get_string(read_json(files, path), "name")
+        package = get_nested_string(read_json(files, path), "name")
         if package and dirname(path) not in ("", context):
             found[package] = dirname(path)
     return {

@@ -9,27 +9,27 @@ from iarnet.analysis.backing_services import find_service_by_env
 from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.dockerfiles.php import APACHE_COMMAND, PhpBuild, generate_php_dockerfile
 from iarnet.analysis.ecosystems import migration_commands, start_commands
-from iarnet.analysis.ecosystems.code_facts import EnvVarRead
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
-    find_line,
-    get_mapping,
-    get_string,
+    find_line_number,
+    get_nested_mapping,
+    get_nested_string,
     join_path,
     list_file_names,
     read_json,
 )
-from iarnet.analysis.ecosystems.php.document_root import find_document_root, find_landing_directory
+from iarnet.analysis.ecosystems.php.document_root import find_document_root, find_landing_page_directory
 from iarnet.analysis.ecosystems.php.platform_requirements import collect_php_extensions, select_php_version
 from iarnet.analysis.ecosystems.profile_builder import (
+    DetectedService,
     FrameworkSpec,
-    ServiceOutline,
     build_library_profile,
-    build_profile,
+    build_project_profile,
     match_framework,
 )
-from iarnet.analysis.ecosystems.source_patterns import SourcePatterns, scan_sources
-from iarnet.analysis.generated_secrets import is_generatable_key
+from iarnet.analysis.ecosystems.scan_results import EnvVarRead
+from iarnet.analysis.ecosystems.source_patterns import SourceScanPatterns, scan_sources
+from iarnet.analysis.generated_secrets import is_generatable_secret_key
 from iarnet.models.component import ComponentKind
 
 _DEFAULT_PORT = 8080
@@ -46,7 +46,7 @@ FRAMEWORKS = (
     FrameworkSpec("laminas", ("laminas/laminas-mvc", "mezzio/mezzio"), serves_html=True),
 )
 _WORDPRESS_FILES = ("wp-load.php", "wp-config-sample.php", "wp-config.php", "wp-settings.php")
-SOURCE_PATTERNS = SourcePatterns(
+SOURCE_PATTERNS = SourceScanPatterns(
     (".php",),
     re.compile(
         r"(?:\b(?:getenv|env)\(\s{0,20}|\$_(?:ENV|SERVER)\[\s{0,20})[\"'](?P<name>[A-Z][A-Z0-9_]{1,80})[\"']"
@@ -95,7 +95,7 @@ class PhpDetector:
         code = scan_sources(files, root, SOURCE_PATTERNS, ("composer.json",))
         code.facts.env = [read for read in code.facts.env if not _REQUEST_VARIABLES.fullmatch(read.name)]
         for found in files.grep(_SYMFONY_ENV, join_path(root, "config"), (".yaml",)):
-            if is_generatable_key(found.groups[0]):
+            if is_generatable_secret_key(found.groups[0]):
                 code.facts.record_env(found.groups[0], found.path, found.line)
         if framework and framework.name in _MULTI_DRIVER_FRAMEWORKS:
             choices = _selected_drivers(files, root, code.facts.env)
@@ -121,11 +121,11 @@ class PhpDetector:
             assets=_asset_script(files, root),
             laravel=framework is not None and framework.name == "laravel",
             migration_command=migration_commands.php_migration_command(files, root, dependencies),
-            redirect_dir=find_landing_directory(files, root, document_root),
+            redirect_dir=find_landing_page_directory(files, root, document_root),
         )
         # The image omits the packages that Symfony's `dev` environment needs.
         fixed_env = {"APP_ENV": "prod"} if framework and framework.name == "symfony" else {}
-        outline = ServiceOutline(
+        outline = DetectedService(
             root,
             "php",
             manifest if composer else file,
@@ -141,12 +141,14 @@ class PhpDetector:
                 replace(build, port=port, env={**fixed_env, **env})
             ),
         )
-        return build_profile(replace(outline, workers=() if start else _horizon_workers(outline, build)), evidence)
+        return build_project_profile(
+            replace(outline, workers=() if start else _horizon_workers(outline, build)), evidence
+        )
 
 
 def _has_vendored_packages(files: RepoFiles, root: str, composer: dict[str, Any]) -> bool:
     """Return whether the vendor directory is committed; its packages may have been patched."""
-    directory = get_string(composer, "config", "vendor-dir") or "vendor"
+    directory = get_nested_string(composer, "config", "vendor-dir") or "vendor"
     return files.exists(normpath(join_path(root, f"{directory}/autoload.php")))
 
 
@@ -156,7 +158,9 @@ def _dependencies(files: RepoFiles, root: str, composer: dict[str, Any]) -> dict
     Frameworks ship all drivers, so the packages alone don't identify the database.
     """
     text = files.text(join_path(root, "composer.json"))
-    found = {str(name).lower(): find_line(text, f'"{name}"') for name in get_mapping(composer, "require")}
+    found = {
+        str(name).lower(): find_line_number(text, f'"{name}"') for name in get_nested_mapping(composer, "require")
+    }
     for name in _ENV_FILES:
         text = (files.text(join_path(root, name)) or "")[:50_000]
         connection = _CONNECTION.search(text)
@@ -219,7 +223,7 @@ def _component_kind(framework: FrameworkSpec | None, *, serves: bool, start: str
     return start_commands.infer_component_kind(start or "") or ("job" if is_one_off else "worker")
 
 
-def _horizon_workers(outline: ServiceOutline, build: PhpBuild) -> tuple[ProjectProfile, ...]:
+def _horizon_workers(outline: DetectedService, build: PhpBuild) -> tuple[ProjectProfile, ...]:
     """Return a Horizon worker for Laravel's queues, if the project depends on Horizon."""
     if "laravel/horizon" not in outline.dependencies:
         return ()
@@ -228,7 +232,7 @@ def _horizon_workers(outline: ServiceOutline, build: PhpBuild) -> tuple[ProjectP
     worker = replace(
         outline, start=start, kind="worker", fixed_port=None, render_dockerfile=lambda port, env: dockerfile
     )
-    return (build_profile(worker, EvidenceCollector()),)
+    return (build_project_profile(worker, EvidenceCollector()),)
 
 
 def _configured_port(files: RepoFiles, root: str) -> int:
@@ -252,7 +256,7 @@ def _asset_script(files: RepoFiles, root: str) -> str:
     if "vite" in text:
         return "build"
     ignored = (files.text(join_path(root, ".gitignore")) or "")[:20_000]
-    scripts = get_mapping(read_json(files, path), "scripts") if text else {}
+    scripts = get_nested_mapping(read_json(files, path), "scripts") if text else {}
     if not _IGNORED_ASSETS.search(ignored) or _UNSUPPORTED_ASSET_TOOLS.search(text):
         return ""
     return next((name for name in _ASSET_SCRIPTS if name in scripts), "")

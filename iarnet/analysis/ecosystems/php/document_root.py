@@ -28,7 +28,7 @@ def find_document_root(files: RepoFiles, root: str) -> str | None:
     return "." if inner and _references_siblings(files, root, inner, _LINKED) else inner
 
 
-def find_landing_directory(files: RepoFiles, root: str, document_root: str | None) -> str:
+def find_landing_page_directory(files: RepoFiles, root: str, document_root: str | None) -> str:
     """Return the subdirectory with the landing page if the document root has no index page, else an empty string."""
     if document_root != "." or list_file_names(files, root) & {"index.php", "index.html"}:
         return ""

@@ -9,9 +9,9 @@ from typing import Any
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, get_mapping, get_string, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, get_nested_mapping, get_nested_string, join_path
 from iarnet.analysis.ecosystems.profile_builder import FrameworkSpec
-from iarnet.analysis.ecosystems.tool_versions import find_pinned_version, to_major_minor
+from iarnet.analysis.ecosystems.tool_versions import find_pinned_tool_version, to_major_minor
 
 VERSIONS = ("7.4", "8.0", "8.1", "8.2", "8.3", "8.4", "8.5")
 DEFAULT_VERSION = "8.3"
@@ -31,7 +31,10 @@ def select_php_version(files: RepoFiles, root: str, composer: dict[str, Any], ev
     It is raised if a locked package needs a newer one.
     """
     path = join_path(root, "composer.json")
-    constraints = (get_string(composer, "config", "platform", "php"), get_string(composer, "require", "php"))
+    constraints = (
+        get_nested_string(composer, "config", "platform", "php"),
+        get_nested_string(composer, "require", "php"),
+    )
     constraint = " ".join(filter(None, constraints))
     minimums = [
         min(versions, key=VERSIONS.index)
@@ -40,11 +43,11 @@ def select_php_version(files: RepoFiles, root: str, composer: dict[str, Any], ev
     ]
     if versions := _supported_versions(constraint):
         found = max([*versions, *minimums], key=VERSIONS.index)
-        evidence.add("version", found, path, find_line(files.text(path), '"php"'))
+        evidence.add("version", found, path, find_line_number(files.text(path), '"php"'))
         return (
             max(found, DEFAULT_VERSION, key=VERSIONS.index) if ">" in constraint and "<" not in constraint else found
         )
-    pinned = find_pinned_version(files, root, "php", (".php-version",), evidence)
+    pinned = find_pinned_tool_version(files, root, "php", (".php-version",), evidence)
     return (
         to_major_minor(pinned)
         if pinned and to_major_minor(pinned) in VERSIONS
@@ -60,7 +63,9 @@ def collect_php_extensions(
     framework: FrameworkSpec | None,
 ) -> frozenset[str]:
     """Return the extensions that the manifest, the locked packages, the drivers and the framework need."""
-    required = {name.removeprefix("ext-") for name in get_mapping(composer, "require") if name.startswith("ext-")}
+    required = {
+        name.removeprefix("ext-") for name in get_nested_mapping(composer, "require") if name.startswith("ext-")
+    }
     required |= set(_search_lock_file(files, root, _EXTENSION))
     required |= {extension for name, extension in _DRIVER_EXTENSIONS if name in dependencies}
     if framework and framework.name == "wordpress":

@@ -13,21 +13,15 @@ from iarnet.analysis.base import ProjectProfile, RepoFiles
 from iarnet.analysis.directory_roles import MANIFEST_NAMES
 from iarnet.analysis.dockerfiles.python import PythonBuild, generate_python_dockerfile
 from iarnet.analysis.ecosystems import start_commands
-from iarnet.analysis.ecosystems.code_facts import (
-    LOOPBACK_HOSTS,
-    CodeFacts,
-    PortProtocol,
-    SocketListener,
-    build_health_check,
-    collect_env_vars,
-    find_health_route,
-    find_primary_listener,
-    make_ports,
-    resolve_listener_ports,
-)
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
-from iarnet.analysis.ecosystems.manifests import find_line, has_match, join_path, list_file_names, list_source_files
+from iarnet.analysis.ecosystems.manifests import (
+    find_line_number,
+    has_regex_match,
+    join_path,
+    list_file_names,
+    list_source_files,
+)
 from iarnet.analysis.ecosystems.profile_builder import format_loopback_warning
 from iarnet.analysis.ecosystems.python.entry_points import (
     ENTRY_FILES,
@@ -37,25 +31,37 @@ from iarnet.analysis.ecosystems.python.entry_points import (
     calls_uv_run,
     find_django_settings_module,
     find_migration_command,
-    find_processes,
+    find_python_entry_points,
     process_from_command,
-    strip_run_wrappers,
+    strip_package_manager_run,
 )
 from iarnet.analysis.ecosystems.python.env_vars import scan_env_vars
-from iarnet.analysis.ecosystems.python.huggingface_spaces import read_apt_packages, read_space_config
+from iarnet.analysis.ecosystems.python.hosting_metadata import read_apt_packages, read_huggingface_space_config
 from iarnet.analysis.ecosystems.python.import_graph import find_imported_files
-from iarnet.analysis.ecosystems.python.listeners import has_prefixed_routers, scan_listeners_and_routes
+from iarnet.analysis.ecosystems.python.listener_scanner import has_prefixed_routers, scan_listeners_and_routes
 from iarnet.analysis.ecosystems.python.manifests import MANIFESTS, PythonProject, read_python_project
 from iarnet.analysis.ecosystems.python.module_parser import (
     HIGH_PRIORITY_KEYWORDS,
     PythonModule,
     get_string_literal,
     parse_python_module,
-    resolve_factory_calls,
+    resolve_app_factory_calls,
 )
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.undeclared_imports import PACKAGE_BY_IMPORT, find_undeclared_packages
 from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins, version_caps_from_usage
+from iarnet.analysis.ecosystems.scan_results import (
+    LOOPBACK_HOSTS,
+    PortProtocol,
+    SocketListener,
+    SourceScanResult,
+    build_health_check,
+    collect_env_vars,
+    find_health_route,
+    find_primary_listener,
+    make_ports,
+    resolve_listener_ports,
+)
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.analysis.readme_instructions import find_readme_port
 from iarnet.models.component import ComponentKind
@@ -79,11 +85,11 @@ class _ProjectScan:
     paths: list[str]
     modules: list[PythonModule]
     evidence: EvidenceCollector
-    facts_by_path: dict[str, CodeFacts]
+    facts_by_path: dict[str, SourceScanResult]
 
-    def merged_facts(self, within: frozenset[str] | None = None) -> CodeFacts:
+    def merged_facts(self, within: frozenset[str] | None = None) -> SourceScanResult:
         """Return the merged facts of all modules, or of those whose path is in `within`."""
-        facts = CodeFacts()
+        facts = SourceScanResult()
         for path, module_facts in self.facts_by_path.items():
             if within is None or path in within:
                 facts.merge(module_facts)
@@ -169,7 +175,7 @@ def _add_missing_requirements(files: RepoFiles, scan: _ProjectScan) -> None:
 
 def _parse_modules(
     files: RepoFiles, paths: list[str], always: set[str]
-) -> tuple[list[PythonModule], dict[str, CodeFacts]]:
+) -> tuple[list[PythonModule], dict[str, SourceScanResult]]:
     """Parse the relevant files and scan them. `always` holds file names that are parsed in any case."""
     modules: list[PythonModule] = []
     parsed = 0
@@ -178,19 +184,19 @@ def _parse_modules(
         if (
             forced
             or parsed < _SOFT_PARSE_LIMIT
-            or (parsed < _HARD_PARSE_LIMIT and has_match(HIGH_PRIORITY_KEYWORDS, text))
+            or (parsed < _HARD_PARSE_LIMIT and has_regex_match(HIGH_PRIORITY_KEYWORDS, text))
         ):
             module = parse_python_module(path, text, always=forced)
             modules += [module] if module else []
             parsed += len(text) if module else 0
-    resolve_factory_calls(modules)
+    resolve_app_factory_calls(modules)
     return modules, _scan_modules(modules)
 
 
-def _scan_modules(modules: list[PythonModule]) -> dict[str, CodeFacts]:
+def _scan_modules(modules: list[PythonModule]) -> dict[str, SourceScanResult]:
     framework_of = {app.name: app.framework for module in modules for app in module.apps if not app.factory}
     prefixed = has_prefixed_routers(modules)
-    facts_by_path = {module.path: CodeFacts() for module in modules}
+    facts_by_path = {module.path: SourceScanResult() for module in modules}
     for module in modules:
         scan_env_vars(module, facts_by_path[module.path])
         scan_listeners_and_routes(module, facts_by_path[module.path], framework_of, prefixed=prefixed)
@@ -199,15 +205,15 @@ def _scan_modules(modules: list[PythonModule]) -> dict[str, CodeFacts]:
 
 def _select_processes(files: RepoFiles, scan: _ProjectScan, start: str | None) -> list[PythonProcess]:
     http = [listener for listener in scan.merged_facts().listeners if listener.protocol == "http"]
-    found = find_primary_listener(CodeFacts(listeners=http))
+    found = find_primary_listener(SourceScanResult(listeners=http))
     known_port = found.port if found else None
 
     def port_for(framework: str) -> int:
         return known_port or SERVER_PORTS.get(framework, 8000)
 
-    if start is None and (space := read_space_config(files, scan.root)):
+    if start is None and (space := read_huggingface_space_config(files, scan.root)):
         return [process_from_command(space.start, scan.modules, scan.root, space.sdk)]
-    processes = find_processes(files, scan.root, scan.modules, scan.project.dependencies, port_for)
+    processes = find_python_entry_points(files, scan.root, scan.modules, scan.project.dependencies, port_for)
     if start is None:
         return processes or _console_script(files, scan)
     framework = processes[0].framework if processes else _declared_framework(scan.project)
@@ -338,7 +344,7 @@ def _process_files(files: RepoFiles, scan: _ProjectScan, process: PythonProcess)
 
 
 def _component_kind(
-    files: RepoFiles, process: PythonProcess, facts: CodeFacts, within: frozenset[str] | None
+    files: RepoFiles, process: PythonProcess, facts: SourceScanResult, within: frozenset[str] | None
 ) -> ComponentKind:
     """Return the component kind; a script with an endless loop, even in an imported file, is a worker, not a job."""
     if process.kind == "api" and facts.serves_html:
@@ -347,7 +353,7 @@ def _component_kind(
     if (
         process.kind == "job"
         and start_commands.infer_component_kind(process.start) is None
-        and any(has_match(LONG_RUNNING_CODE, text) for text in texts)
+        and any(has_regex_match(LONG_RUNNING_CODE, text) for text in texts)
     ):
         return "worker"
     return process.kind
@@ -413,7 +419,7 @@ def _record_evidence(
 
 
 def _import_line(files: RepoFiles, process: PythonProcess) -> int | None:
-    return find_line(files.text(process.file), process.framework or "")
+    return find_line_number(files.text(process.file), process.framework or "")
 
 
 def _build_options(
@@ -430,7 +436,7 @@ def _build_options(
     in_package = project.packaged and (executable in project.scripts or f"/{process.file}".find("/src/") >= 0)
     return PythonBuild(
         version=project.version,
-        start=strip_run_wrappers(add_startup_steps(files, root, process, scan.modules, project.dependencies)),
+        start=strip_package_manager_run(add_startup_steps(files, root, process, scan.modules, project.dependencies)),
         manager=project.manager,
         manifests=tuple(project.install_files),
         requirements=project.requirements,

@@ -6,9 +6,9 @@ from posixpath import basename, dirname
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems import migration_commands, start_commands
-from iarnet.analysis.ecosystems.manifests import find_line, join_path
+from iarnet.analysis.ecosystems.manifests import find_line_number, join_path
 from iarnet.analysis.ecosystems.python.module_names import resolve_module_name, strip_root_prefix
-from iarnet.analysis.ecosystems.python.module_parser import AppObject, PythonModule
+from iarnet.analysis.ecosystems.python.module_parser import PythonAppObject, PythonModule
 from iarnet.analysis.ecosystems.python.process import PythonProcess
 from iarnet.analysis.ecosystems.python.queue_workers import find_queue_workers
 from iarnet.models.component import ComponentKind
@@ -34,7 +34,7 @@ LONG_RUNNING_CODE = re.compile(
 PortResolver = Callable[[str], int]
 
 
-def find_processes(
+def find_python_entry_points(
     files: RepoFiles, root: str, modules: list[PythonModule], dependencies: Iterable[str], port_for: PortResolver
 ) -> list[PythonProcess]:
     """Return the main process first, then queue workers and dashboards.
@@ -155,7 +155,7 @@ def _django_process(
         "django",
         "web",
         path,
-        find_line(text, "DJANGO_SETTINGS_MODULE"),
+        find_line_number(text, "DJANGO_SETTINGS_MODULE"),
         listens=True,
         command_packages=command_packages,
     )
@@ -206,7 +206,7 @@ def add_startup_steps(
     return f"python manage.py collectstatic --noinput; {start}"
 
 
-def strip_run_wrappers(command: str) -> str:
+def strip_package_manager_run(command: str) -> str:
     """Remove `poetry run`, `pdm run` and `pipenv run`, which the generated image doesn't need."""
     return _RUN_WRAPPER.sub("", command)
 
@@ -296,7 +296,7 @@ def _launcher_script(root: str, module: PythonModule, modules: list[PythonModule
 
 
 def _application_rank(
-    root: str, module: PythonModule, app: AppObject
+    root: str, module: PythonModule, app: PythonAppObject
 ) -> tuple[int, bool, int, int, tuple[str, tuple[int, ...]]]:
     name = basename(module.path)
     order = ENTRY_FILES.index(name) if name in ENTRY_FILES else len(ENTRY_FILES)
@@ -317,7 +317,7 @@ def _highest_number_first(path: str) -> tuple[str, tuple[int, ...]]:
 
 
 def _server_command(
-    root: str, files: RepoFiles, module: PythonModule, app: AppObject, dependencies: set[str], port: int
+    root: str, files: RepoFiles, module: PythonModule, app: PythonAppObject, dependencies: set[str], port: int
 ) -> str:
     directory, dotted = resolve_module_name(root, files, module)
     target = f"{dotted}:{app.name}"
@@ -346,7 +346,7 @@ def _streamlit_process(
     path = _readme_streamlit_file(files, root) or page.path
     options = f"--server.address 0.0.0.0 --server.port {port_for('streamlit')} --server.headless true"
     start = f"streamlit run {strip_root_prefix(root, path)} {options}"
-    line = find_line(files.text(path), "streamlit")
+    line = find_line_number(files.text(path), "streamlit")
     return PythonProcess(start, "streamlit", "web", path, line, listens=True, command_packages=("streamlit",))
 
 

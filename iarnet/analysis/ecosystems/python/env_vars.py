@@ -4,14 +4,14 @@ import ast
 import re
 from dataclasses import replace
 
-from iarnet.analysis.ecosystems.code_facts import CodeFacts
-from iarnet.analysis.ecosystems.manifests import find_matches
+from iarnet.analysis.ecosystems.manifests import find_regex_matches
 from iarnet.analysis.ecosystems.python.module_parser import (
     PythonModule,
     get_keyword_argument,
     get_string_literal,
     list_assignment_targets,
 )
+from iarnet.analysis.ecosystems.scan_results import SourceScanResult
 
 _GETTERS = {"os.environ.get", "os.getenv", "os.environ.pop", "decouple.config"}
 _READER_CLASSES = {
@@ -33,9 +33,9 @@ _PRESENCE_CHECK = re.compile(
 """A presence check: `if app.config["X"]`, `Y(…) if settings.X else None`. `if not …` marks a required one."""
 
 
-def scan_env_vars(module: PythonModule, facts: CodeFacts) -> None:
+def scan_env_vars(module: PythonModule, facts: SourceScanResult) -> None:
     """Record the variables read through `os.environ`, decouple, environs, django-environ or pydantic-settings."""
-    facts.optional_env |= {found[1] for found in find_matches(_PRESENCE_CHECK, module.text)}
+    facts.optional_env |= {found[1] for found in find_regex_matches(_PRESENCE_CHECK, module.text)}
     readers = _reader_names(module)
     for call in module.calls:
         _scan_call(module, call, readers, facts)
@@ -75,16 +75,16 @@ def _tests_env_var(module: PythonModule, test: ast.expr, readers: set[str]) -> b
     if isinstance(test, ast.BoolOp):
         return any(_tests_env_var(module, value, readers) for value in test.values)
     if isinstance(test, ast.Compare):
-        read = parse_env_read(module, test.left) if isinstance(test.ops[0], ast.Eq) else None
+        read = parse_env_var_access(module, test.left) if isinstance(test.ops[0], ast.Eq) else None
         is_membership_test = (
             isinstance(test.ops[0], ast.In) and module.qualified_name(test.comparators[0]) == "os.environ"
         )
         return is_membership_test or (read is not None and read[1] is None)
     by_reader = isinstance(test, ast.Call) and module.qualified_name(test.func).split(".")[0] in readers
-    return by_reader or parse_env_read(module, test) is not None
+    return by_reader or parse_env_var_access(module, test) is not None
 
 
-def parse_env_read(module: PythonModule, node: ast.expr) -> tuple[str, ast.expr | None, bool] | None:
+def parse_env_var_access(module: PythonModule, node: ast.expr) -> tuple[str, ast.expr | None, bool] | None:
     """Return name, default and whether it is required if the expression reads an environment variable, else None."""
     if isinstance(node, ast.Subscript) and module.qualified_name(node.value) == "os.environ":
         name = get_string_literal(node.slice)
@@ -113,8 +113,8 @@ def _reader_names(module: PythonModule) -> set[str]:
     }
 
 
-def _scan_call(module: PythonModule, call: ast.Call, readers: set[str], facts: CodeFacts) -> None:
-    if read := parse_env_read(module, call):
+def _scan_call(module: PythonModule, call: ast.Call, readers: set[str], facts: SourceScanResult) -> None:
+    if read := parse_env_var_access(module, call):
         name, default, required = read
         return facts.record_env(name, module.path, call.lineno, required=required, default=format_literal(default))
     origin = module.qualified_name(call.func)
@@ -134,14 +134,14 @@ def _scan_call(module: PythonModule, call: ast.Call, readers: set[str], facts: C
     return None
 
 
-def _scan_reader_schema(module: PythonModule, call: ast.Call, facts: CodeFacts) -> None:
+def _scan_reader_schema(module: PythonModule, call: ast.Call, facts: SourceScanResult) -> None:
     """Record the variables in `environ.Env(DEBUG=(bool, False))`."""
     for item in call.keywords:
         if item.arg and isinstance(item.value, ast.Tuple) and len(item.value.elts) == 2:
             facts.record_env(item.arg, module.path, call.lineno, default=format_literal(item.value.elts[1]))
 
 
-def _scan_reader_call(module: PythonModule, call: ast.Call, method: list[str], facts: CodeFacts) -> None:
+def _scan_reader_call(module: PythonModule, call: ast.Call, method: list[str], facts: SourceScanResult) -> None:
     """Record the variable in `env("X")`, `env.int("X", default=1)` or `config("X", cast=bool)`."""
     name = get_string_literal(call.args[0]) if call.args else _ENV_URLS.get(method[0] if method else "")
     if name is None or (method and method[0] in ("read_env", "prefixed", "path", "list_of")):
@@ -151,7 +151,7 @@ def _scan_reader_call(module: PythonModule, call: ast.Call, method: list[str], f
     facts.record_env(name, module.path, call.lineno, required=default is None, default=format_literal(default))
 
 
-def _scan_subscripts(module: PythonModule, facts: CodeFacts) -> None:
+def _scan_subscripts(module: PythonModule, facts: SourceScanResult) -> None:
     """Record each `os.environ["X"]`; it is optional if the code also tests `"X" in os.environ`."""
     tested = {
         get_string_literal(c.left) or "": c
@@ -161,12 +161,12 @@ def _scan_subscripts(module: PythonModule, facts: CodeFacts) -> None:
     for name, comparison in tested.items():
         facts.record_env(name, module.path, comparison.lineno)
     for node in module.subscripts:
-        if isinstance(node.ctx, ast.Load) and (read := parse_env_read(module, node)):
+        if isinstance(node.ctx, ast.Load) and (read := parse_env_var_access(module, node)):
             is_guarded = read[0] in tested and isinstance(tested[read[0]].ops[0], ast.In)
             facts.record_env(read[0], module.path, node.lineno, required=not is_guarded)
 
 
-def _scan_settings_classes(module: PythonModule, facts: CodeFacts) -> None:
+def _scan_settings_classes(module: PythonModule, facts: SourceScanResult) -> None:
     settings_classes: set[str] = set()
     for node in module.classes:
         if any(_is_settings_base(module, base, settings_classes) for base in node.bases):
@@ -179,7 +179,7 @@ def _is_settings_base(module: PythonModule, base: ast.expr, settings_classes: se
     return origin in _SETTINGS_BASES or origin in settings_classes
 
 
-def _scan_settings_class(module: PythonModule, settings: ast.ClassDef, facts: CodeFacts) -> None:
+def _scan_settings_class(module: PythonModule, settings: ast.ClassDef, facts: SourceScanResult) -> None:
     groups = {node.name: node for node in module.classes if node is not settings}
     _scan_fields(module, settings, _config_option(settings, "env_prefix"), facts, groups)
 
@@ -188,7 +188,7 @@ def _scan_fields(
     module: PythonModule,
     settings: ast.ClassDef,
     prefix: str,
-    facts: CodeFacts,
+    facts: SourceScanResult,
     groups: dict[str, ast.ClassDef],
     delimiter: str = "",
 ) -> None:

@@ -15,16 +15,16 @@ from packaging.utils import canonicalize_name
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.manifests import (
-    find_line,
-    get_mapping,
-    get_string,
+    find_line_number,
+    get_nested_mapping,
+    get_nested_string,
     get_string_list,
     join_path,
     list_file_names,
     read_toml,
 )
-from iarnet.analysis.ecosystems.python.huggingface_spaces import read_space_config
-from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_recovery
+from iarnet.analysis.ecosystems.python.hosting_metadata import read_huggingface_space_config
+from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_syntax_recovery
 from iarnet.analysis.ecosystems.python.version_caps import version_caps_from_pins
 from iarnet.analysis.ecosystems.python.wheel_availability import max_python_with_wheels
 
@@ -105,7 +105,7 @@ def read_python_project(files: RepoFiles, root: str, evidence: EvidenceCollector
     project.inline_requirements += [] if project.requirements else installed
     _set_package_manager(document, file_names, project)
     _apply_uv_workspace(files, root, document, project)
-    space = read_space_config(files, root)
+    space = read_huggingface_space_config(files, root)
     implicit = [space.requirement] if space and space.sdk not in project.dependencies else []
     project.dependencies |= {name for line in implicit for name in parse_requirement_names(line)}
     lines = [*project.requirement_lines, *project.inline_requirements, *implicit] if project.lock is None else []
@@ -186,20 +186,22 @@ def _resolve_include(name: str, other: str) -> str | None:
 
 
 def _read_pyproject(document: dict[str, Any], project: PythonProject) -> None:
-    requirements = get_string_list(get_mapping(document, "project").get("dependencies"))
-    poetry = get_mapping(document, "tool", "poetry")
+    requirements = get_string_list(get_nested_mapping(document, "project").get("dependencies"))
+    poetry = get_nested_mapping(document, "tool", "poetry")
     project.inline_requirements += requirements
     project.dependencies |= {name for line in requirements for name in parse_requirement_names(line)}
     project.dependencies |= {
-        canonicalize_name(str(n)) for n in get_mapping(poetry, "dependencies") if str(n).lower() != "python"
+        canonicalize_name(str(n)) for n in get_nested_mapping(poetry, "dependencies") if str(n).lower() != "python"
     }
-    scripts = get_mapping(document, "project", "scripts") | get_mapping(poetry, "scripts")
+    scripts = get_nested_mapping(document, "project", "scripts") | get_nested_mapping(poetry, "scripts")
     project.scripts = {name: target for name, target in scripts.items() if isinstance(target, str)}
-    not_a_package = poetry.get("package-mode") is False or get_mapping(document, "tool", "uv").get("package") is False
+    not_a_package = (
+        poetry.get("package-mode") is False or get_nested_mapping(document, "tool", "uv").get("package") is False
+    )
     project.packaged = "build-system" in document and not not_a_package
     builders = {
         name
-        for line in get_string_list(get_mapping(document, "build-system").get("requires"))
+        for line in get_string_list(get_nested_mapping(document, "build-system").get("requires"))
         for name in parse_requirement_names(line)
     }
     project.scm_version_vars = tuple(
@@ -209,9 +211,9 @@ def _read_pyproject(document: dict[str, Any], project: PythonProject) -> None:
 
 
 def _read_pipfile(document: dict[str, Any], project: PythonProject) -> None:
-    for name, constraint in get_mapping(document, "packages").items():
+    for name, constraint in get_nested_mapping(document, "packages").items():
         project.dependencies.add(canonicalize_name(name))
-        version = constraint if isinstance(constraint, str) else get_string(constraint, "version") or "*"
+        version = constraint if isinstance(constraint, str) else get_nested_string(constraint, "version") or "*"
         project.inline_requirements.append(name + ("" if version == "*" else version))
 
 
@@ -234,7 +236,7 @@ def _setup_cfg(text: str | None) -> list[str]:
 
 def _setup_py(text: str | None) -> list[str]:
     try:
-        tree, _ = parse_with_recovery(text or "")
+        tree, _ = parse_with_syntax_recovery(text or "")
     except (ValueError, RecursionError, MemoryError):
         return []
     lists = [
@@ -259,19 +261,19 @@ def _set_package_manager(document: dict[str, Any], file_names: frozenset[str], p
         if {lock, manifest} <= file_names:
             project.manager, project.lock, project.install_files = manager, lock, [manifest, lock]
             return
-    if project.requirements is None and get_mapping(document, "tool", "poetry", "dependencies"):
+    if project.requirements is None and get_nested_mapping(document, "tool", "poetry", "dependencies"):
         project.manager, project.install_files = "poetry", ["pyproject.toml"]
 
 
 def _apply_uv_workspace(files: RepoFiles, root: str, document: dict[str, Any], project: PythonProject) -> None:
     """Make a member of a uv workspace install from the workspace root, which has the lock file."""
-    name, directory = get_string(document, "project", "name"), root
+    name, directory = get_nested_string(document, "project", "name"), root
     while name and directory not in ("", "."):
         directory = dirname(directory) or "."
         if files.exists(join_path(directory, "uv.lock")):
             workspace = read_toml(files, join_path(directory, "pyproject.toml"))
             inside = root.removeprefix(join_path(directory, "")) if directory != "." else root
-            members = get_string_list(get_mapping(workspace, "tool", "uv", "workspace").get("members"))
+            members = get_string_list(get_nested_mapping(workspace, "tool", "uv", "workspace").get("members"))
             if any(fnmatchcase(inside, pattern) for pattern in members):
                 project.manager, project.install_files = "uv", []
                 project.context, project.member = directory, name
@@ -285,7 +287,7 @@ def _python_version(
     for name, requested in _requested_versions(files, root, document, evidence):
         if version := _nearest_version(requested, default):
             path = join_path(root, name)
-            evidence.add("version", version, path, find_line(files.text(path), requested.split("\n")[0]))
+            evidence.add("version", version, path, find_line_number(files.text(path), requested.split("\n")[0]))
             if re.fullmatch(r"3\.\d+", requested) and requested != version:
                 evidence.warn(
                     "version",
@@ -299,18 +301,18 @@ def _python_version(
 def _requested_versions(
     files: RepoFiles, root: str, document: dict[str, Any], evidence: EvidenceCollector
 ) -> list[tuple[str, str]]:
-    pipfile, space = read_toml(files, join_path(root, "Pipfile")), read_space_config(files, root)
+    pipfile, space = read_toml(files, join_path(root, "Pipfile")), read_huggingface_space_config(files, root)
     found = [
         (".python-version", _extract_version(files.text(join_path(root, ".python-version")))),
         ("runtime.txt", _extract_version(files.text(join_path(root, "runtime.txt")))),
         (
             "Pipfile",
-            get_string(pipfile, "requires", "python_full_version")
-            or get_string(pipfile, "requires", "python_version"),
+            get_nested_string(pipfile, "requires", "python_full_version")
+            or get_nested_string(pipfile, "requires", "python_version"),
         ),
         ("README.md", space.python if space else None),
-        ("pyproject.toml", get_string(document, "project", "requires-python")),
-        ("pyproject.toml", get_string(document, "tool", "poetry", "dependencies", "python")),
+        ("pyproject.toml", get_nested_string(document, "project", "requires-python")),
+        ("pyproject.toml", get_nested_string(document, "tool", "poetry", "dependencies", "python")),
     ]
     return [(name, requested) for name, requested in found if requested]
 

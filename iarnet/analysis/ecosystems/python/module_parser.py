@@ -5,8 +5,8 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from iarnet.analysis.ecosystems.manifests import has_match
-from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_recovery
+from iarnet.analysis.ecosystems.manifests import has_regex_match
+from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_syntax_recovery
 
 _MAX_SOURCE_CHARS = 200_000
 
@@ -56,7 +56,7 @@ _APP_CONSTRUCTORS = {
 
 
 @dataclass(frozen=True)
-class AppObject:
+class PythonAppObject:
     """A module-level web or task application; with `factory`, a function that returns one."""
 
     name: str
@@ -84,7 +84,7 @@ class PythonModule:
     names: dict[str, str] = field(default_factory=dict)
     imports: set[str] = field(default_factory=set)
     relative: bool = False
-    apps: list[AppObject] = field(default_factory=list)
+    apps: list[PythonAppObject] = field(default_factory=list)
     factories: dict[str, str] = field(default_factory=dict)
     constants: dict[str, ast.expr] = field(default_factory=dict)
     calls: list[ast.Call] = field(default_factory=list)
@@ -107,10 +107,10 @@ class PythonModule:
 
 def parse_python_module(path: str, text: str | None, *, always: bool = False) -> PythonModule | None:
     """Parse a file; None if it is too large, too deeply nested or (unless `always`) has no relevant keyword."""
-    if text is None or len(text) > _MAX_SOURCE_CHARS or not (always or has_match(_RELEVANT_KEYWORDS, text)):
+    if text is None or len(text) > _MAX_SOURCE_CHARS or not (always or has_regex_match(_RELEVANT_KEYWORDS, text)):
         return None
     try:
-        tree, syntax_error = parse_with_recovery(text)
+        tree, syntax_error = parse_with_syntax_recovery(text)
     except (ValueError, RecursionError, MemoryError):
         return None
     module = PythonModule(path, text, tree, syntax_error)
@@ -177,7 +177,7 @@ def list_assignment_targets(statement: ast.stmt) -> list[tuple[str, ast.expr]]:
     return []
 
 
-def resolve_factory_calls(modules: list[PythonModule]) -> None:
+def resolve_app_factory_calls(modules: list[PythonModule]) -> None:
     """Add an application for each `app = create_app()`, also if another module defines the factory."""
     factories = {name: framework for module in modules for name, framework in module.factories.items()}
     for module in modules:
@@ -185,7 +185,7 @@ def resolve_factory_calls(modules: list[PythonModule]) -> None:
             for name, value in list_assignment_targets(statement):
                 called = module.qualified_name(value.func).rpartition(".")[2] if isinstance(value, ast.Call) else ""
                 if called in factories:
-                    module.apps.append(AppObject(name, factories[called], statement.lineno))
+                    module.apps.append(PythonAppObject(name, factories[called], statement.lineno))
 
 
 def _index_node(module: PythonModule, node: ast.AST) -> None:
@@ -218,8 +218,8 @@ def _index_node(module: PythonModule, node: ast.AST) -> None:
 _INDEXED_NODES = frozenset({ast.Import, ast.ImportFrom, ast.Call, ast.Subscript, ast.Compare, ast.ClassDef, ast.If})
 
 
-def _assigned_apps(module: PythonModule) -> list[AppObject]:
-    found: list[AppObject] = []
+def _assigned_apps(module: PythonModule) -> list[PythonAppObject]:
+    found: list[PythonAppObject] = []
     for statement in _top_level_statements(module.tree):
         assigned = list_assignment_targets(statement)
         module.constants |= dict(assigned)
@@ -231,18 +231,18 @@ def _assigned_apps(module: PythonModule) -> list[AppObject]:
             if isinstance(value, ast.Call) and (
                 framework := _APP_CONSTRUCTORS.get(module.qualified_name(value.func))
             ):
-                found.append(AppObject(name, framework, statement.lineno))
+                found.append(PythonAppObject(name, framework, statement.lineno))
     return found
 
 
-def _find_factories(module: PythonModule) -> list[AppObject]:
+def _find_factories(module: PythonModule) -> list[PythonAppObject]:
     """Record the application factories, and return those that a server can call without arguments."""
-    found: list[AppObject] = []
+    found: list[PythonAppObject] = []
     for function in _top_level_statements(module.tree):
         if isinstance(function, ast.FunctionDef) and (framework := _returned_framework(module, function)):
             module.factories[function.name] = framework
             if not _needs_arguments(function):
-                found.append(AppObject(function.name, framework, function.lineno, factory=True))
+                found.append(PythonAppObject(function.name, framework, function.lineno, factory=True))
     return found
 
 

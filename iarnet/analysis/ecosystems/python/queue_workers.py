@@ -4,7 +4,7 @@ import re
 from posixpath import basename
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import find_line
+from iarnet.analysis.ecosystems.manifests import find_line_number
 from iarnet.analysis.ecosystems.python.module_names import resolve_module_name
 from iarnet.analysis.ecosystems.python.module_parser import PythonModule
 from iarnet.analysis.ecosystems.python.process import PythonProcess
@@ -49,7 +49,7 @@ def _dramatiq_workers(root: str, files: RepoFiles, modules: list[PythonModule]) 
     if not found:
         return []
     paths = " ".join(resolve_module_name(root, files, module)[1] for module in found)
-    line = find_line(found[0].text, "actor")
+    line = find_line_number(found[0].text, "actor")
     return [
         PythonProcess(f"dramatiq {paths}", "dramatiq", "worker", found[0].path, line, command_packages=("dramatiq",))
     ]
@@ -63,5 +63,7 @@ def _rq_workers(modules: list[PythonModule], dependencies: set[str]) -> list[Pyt
     queues = [name for m in using for name in re.findall(r"Queue\(\s*(?:name=)?[\"']([\w-]+)[\"']", m.text)]
     start = f"rq worker --url $REDIS_URL {' '.join(dict.fromkeys(queues)) or 'default'}"
     return [
-        PythonProcess(start, "rq", "worker", using[0].path, find_line(using[0].text, "rq"), command_packages=("rq",))
+        PythonProcess(
+            start, "rq", "worker", using[0].path, find_line_number(using[0].text, "rq"), command_packages=("rq",)
+        )
     ]

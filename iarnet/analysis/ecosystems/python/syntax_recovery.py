@@ -15,7 +15,7 @@ def _parse_quietly(text: str) -> ast.Module:
         return ast.parse(text)
 
 
-def parse_with_recovery(text: str) -> tuple[ast.Module, SyntaxError | None]:
+def parse_with_syntax_recovery(text: str) -> tuple[ast.Module, SyntaxError | None]:
     """Parse as much of the source as possible, preserving line numbers.
 
     Broken statements are simplified or removed. If there are too many, only the text before them is kept.

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 from packaging.utils import canonicalize_name
 
 from iarnet.analysis.base import RepoFiles
-from iarnet.analysis.ecosystems.manifests import has_match, join_path
+from iarnet.analysis.ecosystems.manifests import has_regex_match, join_path
 
 _RENAMED_PACKAGES = {
     "cv2": "opencv-python-headless", "yaml": "pyyaml", "PIL": "pillow", "sklearn": "scikit-learn",
@@ -56,7 +56,7 @@ def find_undeclared_packages(
         if not files.exists(join_path(root, f"{top}.py")) and not files.has_prefix(join_path(root, f"{top}/"))
     }
     required = {PACKAGE_BY_IMPORT[top] for top in third_party} | {
-        package for pattern, package in _FEATURE_PACKAGES if any(has_match(pattern, text) for text in texts)
+        package for pattern, package in _FEATURE_PACKAGES if any(has_regex_match(pattern, text) for text in texts)
     }
     installed = {canonicalize_name(name.split("[")[0]) for name in declared} | _provided_by_extras(declared)
     return sorted(

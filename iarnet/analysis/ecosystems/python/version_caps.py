@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from packaging.utils import canonicalize_name
 
-from iarnet.analysis.ecosystems.manifests import has_match
+from iarnet.analysis.ecosystems.manifests import has_regex_match
 from iarnet.analysis.ecosystems.python.wheel_availability import is_pinned_below, parse_requirement
 
 _DEPENDENCY_CAPS = (  # package, its first version that works with current dependencies, caps for older versions
@@ -75,6 +75,6 @@ def version_caps_from_usage(texts: Sequence[str], lines: Iterable[str]) -> tuple
     caps = [
         cap
         for pattern, cap in _REMOVED_APIS
-        if cap.split("<")[0] in unpinned and any(has_match(pattern, t) for t in texts)
+        if cap.split("<")[0] in unpinned and any(has_regex_match(pattern, t) for t in texts)
     ]
     return tuple(dict.fromkeys(caps))

@@ -13,7 +13,7 @@ from envoy.config.accesslog.v3.accesslog_pb2 import AccessLog
 from envoy.extensions.access_loggers.file.v3.file_pb2 import FileAccessLog
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.config.typed_config import pack_any
+from iarnet.gateway.envoy.config.typed_config import pack_protobuf_any
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 
 AccessLogKind = Literal["http", "grpc", "tcp"]
@@ -92,10 +92,10 @@ def build_access_log(path: Path, app: str, component: str, kind: AccessLogKind) 
     line = {"time": "%START_TIME%", "app": app, "component": component, **_FIELDS[kind], **_COMMON_FIELDS}
     file = FileAccessLog(path=str(path), log_format={"json_format": line})
     log_filter = {"or_filter": {"filters": [*_FAILURE_FILTERS[kind], _UPSTREAM_FAILURE, _SAMPLED]}}
-    return [AccessLog(name="envoy.access_loggers.file", filter=log_filter, typed_config=pack_any(file))]
+    return [AccessLog(name="envoy.access_loggers.file", filter=log_filter, typed_config=pack_protobuf_any(file))]
 
 
-def sample_rate_runtime_value(rate: float) -> dict[str, int]:
+def access_log_runtime_value(rate: float) -> dict[str, int]:
     """Return the Envoy runtime value that sets the access log's sample rate (0 to 1).
 
     Using a runtime value means that changing the rate does not rebuild any listener.
@@ -103,9 +103,9 @@ def sample_rate_runtime_value(rate: float) -> dict[str, int]:
     return {_SAMPLE_RATE_KEY: round(rate * _MILLION)}
 
 
-async def set_sample_rate(admin: EnvoyAdminClient, rate: float) -> None:
+async def set_access_log_sample_rate(admin: EnvoyAdminClient, rate: float) -> None:
     """Set the access log's sample rate (0 to 1) until Envoy exits. Raises `GatewayUnavailable`."""
-    await admin.set_runtime(sample_rate_runtime_value(rate))
+    await admin.set_runtime(access_log_runtime_value(rate))
 
 
 async def run_log_rotation(path: Path, admin: EnvoyAdminClient) -> None:

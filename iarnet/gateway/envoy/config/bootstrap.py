@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from iarnet.gateway.envoy.config.access_log import sample_rate_runtime_value
+from iarnet.gateway.envoy.config.access_log import access_log_runtime_value
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 
 GLIBC_TUNABLES_ENV = "GLIBC_TUNABLES=glibc.pthread.rseq=0"
@@ -34,7 +34,7 @@ _RELAXED_REGEX_LIMITS = dict.fromkeys(
 )
 
 
-def command_line_options(concurrency: int) -> list[str]:
+def envoy_command_line_options(concurrency: int) -> list[str]:
     """Return Envoy's command-line options. `concurrency` is the number of worker threads; 0 means one per core."""
     return [
         *(("--concurrency", str(concurrency)) if concurrency else ("--cpuset-threads",)),
@@ -45,7 +45,7 @@ def command_line_options(concurrency: int) -> list[str]:
     ]
 
 
-def build_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any]:
+def build_envoy_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any]:
     """Build Envoy's bootstrap configuration for the given socket paths and access log sample rate (0 to 1)."""
     ads = {
         "api_type": "DELTA_GRPC",
@@ -64,7 +64,7 @@ def build_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any]:
             "layers": [
                 {
                     "name": "bootstrap",
-                    "static_layer": {**sample_rate_runtime_value(access_log), **_RELAXED_REGEX_LIMITS},
+                    "static_layer": {**access_log_runtime_value(access_log), **_RELAXED_REGEX_LIMITS},
                 },
                 {"name": "admin", "admin_layer": {}},
             ]

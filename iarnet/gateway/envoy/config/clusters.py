@@ -15,7 +15,7 @@ from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpPro
 
 from iarnet.gateway.envoy.config.health_checks import build_health_check
 from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
-from iarnet.gateway.envoy.config.typed_config import pack_any
+from iarnet.gateway.envoy.config.typed_config import pack_protobuf_any
 from iarnet.gateway.envoy.stats import circuit_breakers, parser
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, EndpointState, PortProtocol, Service
@@ -190,7 +190,7 @@ def _http_options(check: HealthCheck | None, *, http2: bool) -> dict[str, Any]:
             "max_headers_count": {"value": MAX_HEADERS},
         },
     )
-    return {"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": pack_any(options)}
+    return {"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": pack_protobuf_any(options)}
 
 
 def _http_versions(check: HealthCheck | None, *, http2: bool) -> dict[str, Any]:

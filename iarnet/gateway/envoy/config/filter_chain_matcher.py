@@ -15,7 +15,7 @@ from envoy.extensions.matching.common_inputs.network.v3.network_inputs_pb2 impor
 from google.protobuf.wrappers_pb2 import StringValue
 from xds.type.matcher.v3.ip_pb2 import IPMatcher  # type: ignore[import-untyped]
 
-from iarnet.gateway.envoy.config.typed_config import typed_extension
+from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config
 
 OnMatch = dict[str, Any]
 """The result of a match: an action or a nested matcher."""
@@ -26,30 +26,33 @@ _CHAIN = "filter-chain-name"
 
 def select_filter_chain(name: str) -> OnMatch:
     """Return the action that selects the named filter chain."""
-    return {"action": typed_extension(_CHAIN, StringValue(value=name))}
+    return {"action": build_envoy_extension_config(_CHAIN, StringValue(value=name))}
 
 
-def match_http(http: OnMatch, other: OnMatch | None) -> OnMatch:
+def build_http_protocol_matcher(http: OnMatch, other: OnMatch | None) -> OnMatch:
     """Return a matcher that applies `http` to HTTP connections and `other` to the rest; None rejects the rest.
 
     The HTTP inspector must be the listener's only inspector. It detects only HTTP and reports protocol names in
     quotes, so the matcher tests for the opening quote.
     """
     tree = {
-        "input": typed_extension("protocol", ApplicationProtocolInput()),
+        "input": build_envoy_extension_config("protocol", ApplicationProtocolInput()),
         "prefix_match_map": {"map": {_QUOTE: http}},
     }
     return {"matcher": {"matcher_tree": tree, **({"on_no_match": other} if other else {})}}
 
 
-def match_source_subnet(subnet: str | None, then: OnMatch) -> OnMatch:
+def build_source_subnet_matcher(subnet: str | None, then: OnMatch) -> OnMatch:
     """Return a matcher that applies `then` to clients in `subnet` and rejects the rest; None allows all clients."""
     if subnet is None:
         return then
     network = ip_network(subnet)
     cidr = {"address_prefix": str(network.network_address), "prefix_len": {"value": network.prefixlen}}
     ranges = IPMatcher(range_matchers=[{"ranges": [cidr], "on_match": then}])
-    tree = {"input": typed_extension("source", SourceIPInput()), "custom_match": typed_extension("ip", ranges)}
+    tree = {
+        "input": build_envoy_extension_config("source", SourceIPInput()),
+        "custom_match": build_envoy_extension_config("ip", ranges),
+    }
     return {"matcher": {"matcher_tree": tree}}
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from envoy.config.core.v3.health_check_pb2 import HealthCheck as ActiveCheck
 from envoy.extensions.health_check.event_sinks.file.v3.file_pb2 import HealthCheckEventFileSink
 
-from iarnet.gateway.envoy.config.typed_config import typed_extension
+from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config
 from iarnet.models.component import HEALTH_CHECK_HOST, HealthCheck
 
 UNHEALTHY_INTERVAL_S = 0.25
@@ -69,4 +69,4 @@ def _http_checker(check: HealthCheck) -> dict[str, Any]:
 
 def _event_sink(health_log: Path) -> dict[str, Any]:
     name = "envoy.health_check.event_sink.file"
-    return typed_extension(name, HealthCheckEventFileSink(event_log_path=str(health_log)))
+    return build_envoy_extension_config(name, HealthCheckEventFileSink(event_log_path=str(health_log)))

@@ -26,8 +26,8 @@ from iarnet.gateway.envoy.config.listeners import (
     build_http_connection_manager,
 )
 from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, ROUTES_TYPE, SECRET_TYPE, XdsResources
-from iarnet.gateway.envoy.config.typed_config import typed_extension
-from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig, VirtualHostBuilder, build_default_host
+from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config
+from iarnet.gateway.envoy.config.virtual_hosts import IngressConfig, VirtualHostBuilder, build_default_virtual_host
 from iarnet.models.domains import AcmeChallenge
 
 HTTP_INGRESS, HTTPS_INGRESS = "@http", "@https"
@@ -68,7 +68,8 @@ def build_http_ingress(
         LISTENER_TYPE: {name: _listener(name, builder.ingress.address, builder.ingress.http, chains)},
         ROUTES_TYPE: {
             name: build_ingress_routes(
-                name, [*virtual_hosts, build_default_host(404, "No application is configured for this domain.")]
+                name,
+                [*virtual_hosts, build_default_virtual_host(404, "No application is configured for this domain.")],
             )
         },
     }
@@ -84,7 +85,7 @@ def build_https_ingress(builder: VirtualHostBuilder, key_pairs: Mapping[str, Tls
     if not names:
         return {}
     chains = [_tls_filter_chain(host, name, builder.ingress) for host, name in names.items()]
-    filters = [typed_extension("envoy.filters.listener.tls_inspector", TlsInspector())]
+    filters = [build_envoy_extension_config("envoy.filters.listener.tls_inspector", TlsInspector())]
     routes = {name: _https_virtual_hosts(builder, host) for host, name in names.items()}
     return {
         LISTENER_TYPE: {
@@ -129,7 +130,7 @@ def _tls_filter_chain(host: str, name: str, ingress: IngressConfig) -> dict[str,
         "name": host,
         "filter_chain_match": {"server_names": [host], "transport_protocol": "tls"},
         "filters": [_connection_manager(name, ingress)],
-        "transport_socket": typed_extension("envoy.transport_sockets.tls", tls),
+        "transport_socket": build_envoy_extension_config("envoy.transport_sockets.tls", tls),
         "transport_socket_connect_timeout": timedelta(seconds=TLS_HANDSHAKE_TIMEOUT_S),
     }
 

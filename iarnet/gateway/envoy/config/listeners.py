@@ -34,13 +34,13 @@ from iarnet.gateway.envoy.config.clusters import (
 )
 from iarnet.gateway.envoy.config.filter_chain_matcher import (
     OnMatch,
-    match_http,
-    match_source_subnet,
+    build_http_protocol_matcher,
+    build_source_subnet_matcher,
     select_filter_chain,
     to_root_matcher,
 )
 from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
-from iarnet.gateway.envoy.config.typed_config import pack_any, typed_extension
+from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config, pack_protobuf_any
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
 PROTOCOL_DETECTION_TIMEOUT_S = 2.0
@@ -65,7 +65,7 @@ stays at its maximum.
 """
 
 # By default Envoy encodes its tracing decision into request IDs, even those that clients supply.
-_REQUEST_ID = pack_any(UuidRequestIdConfig(pack_trace_reason={"value": False}))
+_REQUEST_ID = pack_protobuf_any(UuidRequestIdConfig(pack_trace_reason={"value": False}))
 ROUTE_STATS_ONLY = stats_inclusion_metadata(["vhost"])
 """Listener metadata that keeps only the per-route stats."""
 
@@ -209,7 +209,7 @@ def _protocol_detection(bind: ListenerAddress) -> dict[str, Any]:
     # applies such an update without draining other connections.
     timeout_s = PUBLISHED_PROTOCOL_DETECTION_TIMEOUT_S if bind.subnet is None else PROTOCOL_DETECTION_TIMEOUT_S
     return {
-        "listener_filters": [typed_extension("envoy.filters.listener.http_inspector", HttpInspector())],
+        "listener_filters": [build_envoy_extension_config("envoy.filters.listener.http_inspector", HttpInspector())],
         "listener_filters_timeout": timedelta(seconds=timeout_s),
         "continue_on_listener_filters_timeout": True,
     }
@@ -221,14 +221,16 @@ def _filter_chains(bind: ListenerAddress, *, only_http: bool, log: Path | None) 
         return _with_matcher(bind, [tcp], select_filter_chain("tcp"))
     http = {"name": "http", "filters": [_connection_manager(bind, log)]}
     if only_http or len(bind.services) > 1:
-        return _with_matcher(bind, [http], match_http(select_filter_chain("http"), None))
-    return _with_matcher(bind, [http, tcp], match_http(select_filter_chain("http"), select_filter_chain("tcp")))
+        return _with_matcher(bind, [http], build_http_protocol_matcher(select_filter_chain("http"), None))
+    return _with_matcher(
+        bind, [http, tcp], build_http_protocol_matcher(select_filter_chain("http"), select_filter_chain("tcp"))
+    )
 
 
 def _with_matcher(bind: ListenerAddress, chains: list[dict[str, Any]], on_match: OnMatch) -> dict[str, Any]:
     return {
         "filter_chains": chains,
-        "filter_chain_matcher": to_root_matcher(match_source_subnet(bind.subnet, on_match)),
+        "filter_chain_matcher": to_root_matcher(build_source_subnet_matcher(bind.subnet, on_match)),
     }
 
 
@@ -273,13 +275,13 @@ def build_http_connection_manager(
         merge_slashes=False,
         path_with_escaped_slashes_action="KEEP_UNCHANGED",
     )
-    return typed_extension("envoy.filters.network.http_connection_manager", manager)
+    return build_envoy_extension_config("envoy.filters.network.http_connection_manager", manager)
 
 
 def _http_filters(*, grpc: bool) -> list[dict[str, Any]]:
-    router = typed_extension("envoy.filters.http.router", Router(suppress_envoy_headers=True))
+    router = build_envoy_extension_config("envoy.filters.http.router", Router(suppress_envoy_headers=True))
     # gRPC always responds with HTTP 200 and reports the outcome in trailers, which this filter counts.
-    return [*([typed_extension("envoy.filters.http.grpc_stats", GrpcStats())] if grpc else []), router]
+    return [*([build_envoy_extension_config("envoy.filters.http.grpc_stats", GrpcStats())] if grpc else []), router]
 
 
 def _logged_component(bind: ListenerAddress) -> str:
@@ -296,15 +298,15 @@ def _tcp_proxy(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
         max_connect_attempts={"value": TCP_CONNECT_ATTEMPTS},
         backoff_options={"base_interval": TCP_RETRY_INTERVAL, "max_interval": TCP_RETRY_INTERVAL},
     )
-    return typed_extension("envoy.filters.network.tcp_proxy", proxy)
+    return build_envoy_extension_config("envoy.filters.network.tcp_proxy", proxy)
 
 
 def _udp_proxy(bind: ListenerAddress) -> dict[str, Any]:
-    to_service = {"action": typed_extension("route", UdpRoute(cluster=cluster_name(bind.services[0])))}
+    to_service = {"action": build_envoy_extension_config("route", UdpRoute(cluster=cluster_name(bind.services[0])))}
     proxy = UdpProxyConfig(
         stat_prefix="udp",
-        matcher=to_root_matcher(match_source_subnet(bind.subnet, to_service)),
+        matcher=to_root_matcher(build_source_subnet_matcher(bind.subnet, to_service)),
         idle_timeout=timedelta(seconds=UDP_SESSION_TIMEOUT_S),
         upstream_socket_config=_LARGEST_DATAGRAM,
     )
-    return typed_extension("envoy.filters.udp_listener.udp_proxy", proxy)
+    return build_envoy_extension_config("envoy.filters.udp_listener.udp_proxy", proxy)

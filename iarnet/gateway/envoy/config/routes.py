@@ -14,7 +14,7 @@ from envoy.extensions.retry.host.previous_hosts.v3.previous_hosts_pb2 import Pre
 
 from iarnet.gateway.envoy.config.access_log import virtual_host_metadata
 from iarnet.gateway.envoy.config.clusters import cluster_name
-from iarnet.gateway.envoy.config.typed_config import typed_extension
+from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config
 from iarnet.models.traffic import Route, RouteBackend, Service
 from iarnet.planning.route_resolution import ResolvedRoute
 
@@ -103,7 +103,7 @@ def _retry_policy(retries: int) -> dict[str, Any]:
         "num_retries": {"value": retries},
         "retry_back_off": {"base_interval": RETRY_BASE_INTERVAL, "max_interval": RETRY_MAX_INTERVAL},
         "retry_host_predicate": [
-            typed_extension("envoy.retry_host_predicates.previous_hosts", PreviousHostsPredicate())
+            build_envoy_extension_config("envoy.retry_host_predicates.previous_hosts", PreviousHostsPredicate())
         ],
         "host_selection_retry_max_attempts": 3,
     }

@@ -8,7 +8,7 @@ from typing import Any
 
 from envoy.config.metrics.v3.stats_pb2 import StatsMatcher
 
-from iarnet.gateway.envoy.config.typed_config import pack_any
+from iarnet.gateway.envoy.config.typed_config import pack_protobuf_any
 
 
 def stats_inclusion_metadata(names: Iterable[str]) -> dict[str, Any]:
@@ -20,6 +20,6 @@ def stats_inclusion_metadata(names: Iterable[str]) -> dict[str, Any]:
     patterns = [{"prefix": f"{name}."} for name in names]
     return {
         "typed_filter_metadata": {
-            "envoy.stats_matcher": pack_any(StatsMatcher(inclusion_list={"patterns": patterns}))
+            "envoy.stats_matcher": pack_protobuf_any(StatsMatcher(inclusion_list={"patterns": patterns}))
         }
     }

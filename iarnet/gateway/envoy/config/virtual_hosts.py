@@ -32,7 +32,7 @@ class IngressConfig:
 
 
 @dataclass(frozen=True)
-class AppResources:
+class AppXdsResources:
     """An app's services and the xDS resources built from them."""
 
     services: Sequence[Service]
@@ -45,7 +45,7 @@ class VirtualHostBuilder:
 
     ingress: IngressConfig
     domains: Mapping[str, Domain]
-    apps: Mapping[str, AppResources]
+    apps: Mapping[str, AppXdsResources]
 
     def build_http_host(self, domain: Domain, challenges: Iterable[AcmeChallenge], *, certified: bool) -> Any:
         """Build a domain's virtual host for plain HTTP. ACME challenges take precedence over all other routes."""
@@ -76,7 +76,7 @@ class VirtualHostBuilder:
         misdirected = (
             [VirtualHost(name="misdirected", domains=others, routes=[_direct_response(421, text)])] if others else []
         )
-        return [*misdirected, build_default_host(421, text)]
+        return [*misdirected, build_default_virtual_host(421, text)]
 
     def _domain_routes(self, domain: Domain, *, tls: bool) -> list[Any]:
         if domain.redirect_to:
@@ -138,7 +138,7 @@ class VirtualHostBuilder:
         return copy
 
 
-def build_default_host(status: int, text: str) -> Any:
+def build_default_virtual_host(status: int, text: str) -> Any:
     """Build the catch-all virtual host, which gives unknown hostnames a fixed response."""
     return VirtualHost(name="default", domains=["*"], routes=[_direct_response(status, text)])
 
@@ -153,7 +153,7 @@ def _target_service(domain: Domain, services: Iterable[Service]) -> Service | No
     return min(matching, key=lambda s: s.port, default=None)
 
 
-def _prefer_http1(cluster: str, app_resources: AppResources) -> str:
+def _prefer_http1(cluster: str, app_resources: AppXdsResources) -> str:
     http1_name = http1_cluster_name(cluster)
     return http1_name if http1_name in app_resources.resources[CLUSTER_TYPE] else cluster
 

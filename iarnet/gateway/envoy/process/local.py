@@ -16,7 +16,11 @@ import psutil
 import structlog
 
 from iarnet.errors import GatewayUnavailable, PrerequisiteMissing
-from iarnet.gateway.envoy.config.bootstrap import GLIBC_TUNABLES_ENV, build_bootstrap, command_line_options
+from iarnet.gateway.envoy.config.bootstrap import (
+    GLIBC_TUNABLES_ENV,
+    build_envoy_bootstrap,
+    envoy_command_line_options,
+)
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.runtime import fault_injection
@@ -62,14 +66,14 @@ async def start_envoy(
     """
     if running := await find_envoy(paths):
         return running
-    _write_atomically(paths.bootstrap, json.dumps(build_bootstrap(paths, access_log), indent=1))
+    _write_atomically(paths.bootstrap, json.dumps(build_envoy_bootstrap(paths, access_log), indent=1))
     argv = [
         "env",
         GLIBC_TUNABLES_ENV,
         find_envoy_binary(binary),
         "--config-path",
         str(paths.bootstrap),
-        *command_line_options(concurrency),
+        *envoy_command_line_options(concurrency),
     ]
     with paths.log.open("ab") as output:
         # Start a new session, so that Ctrl-C in the node's terminal does not stop traffic.
@@ -84,7 +88,7 @@ async def start_envoy(
         )
     try:
         envoy = EnvoyProcess(process.pid, psutil.Process(process.pid).create_time())
-        fault_injection.crash_if_armed("envoy.started")
+        fault_injection.crash_if_fault_armed("envoy.started")
         _set_limits(process.pid)
     except (psutil.NoSuchProcess, ProcessLookupError):
         raise _startup_error(f"exited with code {await process.wait()}", paths) from None

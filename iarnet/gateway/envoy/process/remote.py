@@ -13,7 +13,11 @@ from typing import Protocol
 import structlog
 
 from iarnet.errors import GatewayUnavailable, IarnetError
-from iarnet.gateway.envoy.config.bootstrap import GLIBC_TUNABLES_ENV, build_bootstrap, command_line_options
+from iarnet.gateway.envoy.config.bootstrap import (
+    GLIBC_TUNABLES_ENV,
+    build_envoy_bootstrap,
+    envoy_command_line_options,
+)
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 
@@ -95,9 +99,9 @@ class RemoteEnvoy:
                 _ENTRYPOINT,
                 "envoy",
                 "--config-yaml",
-                json.dumps(build_bootstrap(_REMOTE_PATHS, access_log), sort_keys=True),
+                json.dumps(build_envoy_bootstrap(_REMOTE_PATHS, access_log), sort_keys=True),
             ),
-            *command_line_options(concurrency),
+            *envoy_command_line_options(concurrency),
         ]
         self._server: asyncio.Server | None = None
         self._admin_tunnels: set[asyncio.Task[None]] = set()

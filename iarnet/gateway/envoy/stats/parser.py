@@ -88,7 +88,7 @@ class TrafficCounters:
         return TrafficCounters(self.counters - before.counters, self.bins - before.bins)
 
 
-class SampleWindow:
+class TrafficSampleWindow:
     """The last minute of counter samples, from which recent rates are computed."""
 
     def __init__(self) -> None:

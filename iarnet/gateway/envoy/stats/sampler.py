@@ -8,9 +8,9 @@ from iarnet.errors import GatewayUnavailable, StoreUnavailable
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.stats.parser import (
     SAMPLE_INTERVAL_S,
-    SampleWindow,
     TrafficCounters,
     TrafficKey,
+    TrafficSampleWindow,
     parse_traffic_counters,
     to_service_traffic,
     traffic_stats_regex,
@@ -26,7 +26,7 @@ class TrafficSampler:
     def __init__(self, admin: EnvoyAdminClient, services: Callable[[], Awaitable[Iterable[Service]]]) -> None:
         self._admin = admin
         self._services = services
-        self._window = SampleWindow()
+        self._window = TrafficSampleWindow()
 
     async def run(self) -> None:
         """Take samples until cancelled."""

@@ -41,7 +41,7 @@ _UNKNOWN_VERSION = ""
 _MAX_MERGED_BATCHES = 16
 
 
-class SerializedResource(NamedTuple):
+class SerializedXdsResource(NamedTuple):
     """A serialized xDS resource.
 
     `version` is a digest of its content. `initial` is the form to send first if Envoy does not have the resource yet.
@@ -50,10 +50,10 @@ class SerializedResource(NamedTuple):
     version: str
     body: bytes
     source: Message | None = None
-    initial: "SerializedResource | None" = None
+    initial: "SerializedXdsResource | None" = None
 
 
-SerializedResources = Mapping[str, Mapping[str, SerializedResource]]
+SerializedResources = Mapping[str, Mapping[str, SerializedXdsResource]]
 """Serialized resources by type URL and name.
 
 A name starts with `<app>/`. A resource that a listener refers to has the listener's name, optionally followed by
@@ -61,7 +61,9 @@ A name starts with `<app>/`. A resource that a listener refers to has the listen
 """
 
 
-def serialize_resources(resources: XdsResources, before: SerializedResources | None = None) -> SerializedResources:
+def serialize_xds_resources(
+    resources: XdsResources, before: SerializedResources | None = None
+) -> SerializedResources:
     """Serialize resources, reusing the entries of `before` that were built from the same message object."""
     known = {id(item.source): item for by_name in (before or {}).values() for item in by_name.values()}
     return {
@@ -70,13 +72,13 @@ def serialize_resources(resources: XdsResources, before: SerializedResources | N
     }
 
 
-def app_of_resource(name: str) -> str:
+def app_of_xds_resource(name: str) -> str:
     """Return the app that a resource name belongs to."""
     return name.partition("/")[0]
 
 
 @dataclass
-class ResourceBatch:
+class XdsResourceBatch:
     """Resources of one app and type that were sent together.
 
     `versions` maps each name to its version; None is a removal.
@@ -94,7 +96,7 @@ class XdsRequestResult(NamedTuple):
     """The outcome of an xDS request: the apps that may have updates due, and any batch that Envoy rejected."""
 
     apps: set[str]
-    rejected: ResourceBatch | None = None
+    rejected: XdsResourceBatch | None = None
     reason: str = ""
 
 
@@ -112,10 +114,10 @@ class _AppStreamState:
     """
 
     acked: dict[str, dict[str, str]] = field(default_factory=lambda: {t: {} for t in _TYPES})
-    in_flight: dict[str, ResourceBatch] = field(default_factory=dict)
+    in_flight: dict[str, XdsResourceBatch] = field(default_factory=dict)
     warming: set[str] = field(default_factory=set)
     skipped: set[tuple[str, str]] = field(default_factory=set)
-    upgrade: ResourceBatch | None = None
+    upgrade: XdsResourceBatch | None = None
     suspects: set[tuple[str, str]] = field(default_factory=set)
 
 
@@ -133,7 +135,7 @@ class DeltaXdsStream:
         self._initialized_types: set[str] = set()
         self._subscriptions: dict[str, set[str]] = {t: set() for types in _DEPENDENT_TYPES.values() for t in types}
         self._app_states: dict[str, _AppStreamState] = {}
-        self._batches_by_nonce: dict[str, list[ResourceBatch]] = {}
+        self._batches_by_nonce: dict[str, list[XdsResourceBatch]] = {}
         self._suspect_apps: set[str] = set()
         self._nonce = 0
         for batch in (b for batches in previous._batches_by_nonce.values() for b in batches) if previous else ():
@@ -237,7 +239,7 @@ class DeltaXdsStream:
         """Return the names of the resources that are due next, for error messages."""
         return sorted(name for _, names in self._due_resources(self._app_state(app), desired) for name in names)
 
-    def skip_batch(self, batch: ResourceBatch) -> None:
+    def skip_batch(self, batch: XdsResourceBatch) -> None:
         """Stop resending a rejected batch and the resources that it refers to."""
         skipped = self._app_state(batch.app).skipped
         skipped.update(
@@ -275,10 +277,10 @@ class DeltaXdsStream:
         self._initialized_types.add(request.type_url)
         apps = set()
         for name, version in request.initial_resource_versions.items():
-            state = self._app_state(app_of_resource(name))
+            state = self._app_state(app_of_xds_resource(name))
             if request.type_url != ENDPOINTS_TYPE or name not in state.warming:
                 state.acked[request.type_url][name] = version
-            apps.add(app_of_resource(name))
+            apps.add(app_of_xds_resource(name))
         return apps
 
     def _update_subscriptions(self, request: DeltaDiscoveryRequest) -> set[str]:
@@ -287,16 +289,16 @@ class DeltaXdsStream:
             return set()
         subscribed = self._subscriptions[request.type_url]
         for name in (*request.resource_names_unsubscribe, *request.resource_names_subscribe):
-            state = self._app_states.get(app_of_resource(name))
+            state = self._app_states.get(app_of_xds_resource(name))
             if state and name not in request.initial_resource_versions:
                 state.acked[request.type_url].pop(name, None)
                 if batch := state.in_flight.get(request.type_url):
                     batch.versions.pop(name, None)
         subscribed.difference_update(request.resource_names_unsubscribe)
         subscribed.update(request.resource_names_subscribe)
-        return {app_of_resource(name) for name in request.resource_names_subscribe}
+        return {app_of_xds_resource(name) for name in request.resource_names_subscribe}
 
-    def _isolate(self, batches: Sequence[ResourceBatch]) -> None:
+    def _isolate(self, batches: Sequence[XdsResourceBatch]) -> None:
         """Mark batches that were rejected together for separate resending, to find the invalid resource."""
         for batch in batches:
             self._suspect_apps.add(batch.app)
@@ -309,7 +311,7 @@ class DeltaXdsStream:
             state.in_flight.pop(batch.type, None)
             state.acked[batch.type].update(dict.fromkeys(batch.versions, _UNKNOWN_VERSION))
 
-    def _acknowledge(self, batch: ResourceBatch, *, rejected: bool) -> None:
+    def _acknowledge(self, batch: XdsResourceBatch, *, rejected: bool) -> None:
         state = self._app_state(batch.app)
         state.suspects.difference_update((batch.type, name) for name in batch.versions)
         if not state.suspects:
@@ -341,7 +343,12 @@ class DeltaXdsStream:
         return []
 
     def _send(
-        self, app: str, type_url: str, by_name: Mapping[str, SerializedResource | None], *, is_upgrade: bool = False
+        self,
+        app: str,
+        type_url: str,
+        by_name: Mapping[str, SerializedXdsResource | None],
+        *,
+        is_upgrade: bool = False,
     ) -> DeltaDiscoveryResponse:
         state = self._app_state(app)
         acked = state.acked[type_url]
@@ -355,7 +362,7 @@ class DeltaXdsStream:
         elif type_url == ENDPOINTS_TYPE:
             state.warming -= by_name.keys()
         versions = {name: item.version if item else None for name, item in by_name.items()}
-        batch = ResourceBatch(app, type_url, versions, is_upgrade)
+        batch = XdsResourceBatch(app, type_url, versions, is_upgrade)
         self._batches_by_nonce[nonce := self._new_nonce()] = [batch]
         if is_upgrade:
             state.upgrade = batch
@@ -373,12 +380,12 @@ class DeltaXdsStream:
         return str(self._nonce)
 
 
-def _serialize(message: Message) -> SerializedResource:
+def _serialize(message: Message) -> SerializedXdsResource:
     body = message.SerializeToString(deterministic=True)
-    return SerializedResource(sha256(body).hexdigest()[:16], body, message, _initial_form(message))
+    return SerializedXdsResource(sha256(body).hexdigest()[:16], body, message, _initial_form(message))
 
 
-def _initial_form(message: Message) -> SerializedResource | None:
+def _initial_form(message: Message) -> SerializedXdsResource | None:
     if not (isinstance(message, Cluster) and message.health_checks):
         return None
     initial = Cluster()
@@ -387,13 +394,13 @@ def _initial_form(message: Message) -> SerializedResource | None:
     return _serialize(initial)._replace(source=None)
 
 
-def _resource(name: str, type_url: str, item: SerializedResource) -> dict[str, Any]:
+def _resource(name: str, type_url: str, item: SerializedXdsResource) -> dict[str, Any]:
     return {"name": name, "version": item.version, "resource": {"type_url": type_url, "value": item.body}}
 
 
-def _outdated_names(state: _AppStreamState, type_url: str, desired: Mapping[str, SerializedResource]) -> list[str]:
+def _outdated_names(state: _AppStreamState, type_url: str, desired: Mapping[str, SerializedXdsResource]) -> list[str]:
     acked, skipped = state.acked[type_url], state.skipped
-    missing = [name for name, item in desired.items() if not matches_version(item, acked.get(name))]
+    missing = [name for name, item in desired.items() if not matches_xds_version(item, acked.get(name))]
     if not skipped:
         return missing
     return [name for name in missing if skipped.isdisjoint((type_url, n) for n in (name, _listener_name(name)))]
@@ -408,7 +415,7 @@ def _listener_name(name: str) -> str:
     return name.partition("#")[0]
 
 
-def matches_version(item: SerializedResource, version: str | None) -> bool:
+def matches_xds_version(item: SerializedXdsResource, version: str | None) -> bool:
     """Return whether `version` is that of the resource's full or initial form."""
     return version == item.version or (item.initial is not None and version == item.initial.version)
 

@@ -15,13 +15,13 @@ from iarnet.errors import GatewayRefused, GatewayUnavailable, PrerequisiteMissin
 from iarnet.gateway.envoy.config.resources import XdsResources
 from iarnet.gateway.envoy.xds.delta_stream import (
     DeltaXdsStream,
-    ResourceBatch,
     SerializedResources,
-    app_of_resource,
-    matches_version,
-    serialize_resources,
+    XdsResourceBatch,
+    app_of_xds_resource,
+    matches_xds_version,
+    serialize_xds_resources,
 )
-from iarnet.gateway.envoy.xds.outbox import XdsResponseQueue
+from iarnet.gateway.envoy.xds.response_queue import XdsResponseQueue
 
 _SERVICE = "envoy.service.discovery.v3.AggregatedDiscoveryService"
 _METHOD = "DeltaAggregatedResources"
@@ -101,8 +101,8 @@ class AdsServer:
         resource is skipped and retried later instead.
         """
         state = self._apps.get(app)
-        desired = serialize_resources(resources, state.desired if state else None)
-        if foreign := [name for by_name in desired.values() for name in by_name if app_of_resource(name) != app]:
+        desired = serialize_xds_resources(resources, state.desired if state else None)
+        if foreign := [name for by_name in desired.values() for name in by_name if app_of_xds_resource(name) != app]:
             raise ValueError(f"resources do not belong to app {app}: {foreign}")
         if state is None:
             state = self._apps[app] = _AppState(desired, {})
@@ -225,7 +225,7 @@ class AdsServer:
             self._apps.pop(app, None)
             stream.remove_app(app)
 
-    def _handle_rejection(self, batch: ResourceBatch, reason: str, stream: DeltaXdsStream) -> None:
+    def _handle_rejection(self, batch: XdsResourceBatch, reason: str, stream: DeltaXdsStream) -> None:
         """Roll back to the last accepted resources.
 
         A resource that was among those is skipped for a while instead.
@@ -263,10 +263,10 @@ class AdsServer:
         )
 
 
-def _was_accepted(batch: ResourceBatch, last_good: SerializedResources) -> bool:
+def _was_accepted(batch: XdsResourceBatch, last_good: SerializedResources) -> bool:
     by_name = last_good.get(batch.type, {})
     return all(
-        matches_version(by_name[name], v) if name in by_name else v is None for name, v in batch.versions.items()
+        matches_xds_version(by_name[name], v) if name in by_name else v is None for name, v in batch.versions.items()
     )
 
 

@@ -2,17 +2,17 @@
 
 import pytest
 
-from iarnet.analysis.base import Declaration
+from iarnet.analysis.base import DeclarationResult
 from iarnet.analysis.declarations.compose.reader import ComposeReader
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import BuildSpec, Volume
 from iarnet.models.container import MAX_FILE_BYTES, ContainerFile, ContainerOptions, Ulimit
 
 
-def read_compose(text: str, files: dict[str, str] | None = None) -> Declaration:
-    declaration = ComposeReader().read(TreeFiles(MemoryTree({"compose.yaml": text, **(files or {})})))
+def read_compose(text: str, files: dict[str, str] | None = None) -> DeclarationResult:
+    declaration = ComposeReader().read(CachedRepoFiles(InMemorySourceTree({"compose.yaml": text, **(files or {})})))
     assert declaration is not None
     return declaration
 
@@ -22,7 +22,7 @@ def service_facts(fields: str, top_level: str = "", files: dict[str, str] | None
     return read_compose(f"services:\n  web:\n    image: x\n{body}{top_level}", files).components[0].facts
 
 
-def warning_codes(declaration: Declaration) -> list[tuple[str, int | None]]:
+def warning_codes(declaration: DeclarationResult) -> list[tuple[str, int | None]]:
     return [(warning.code, warning.line) for warning in declaration.warnings]
 
 

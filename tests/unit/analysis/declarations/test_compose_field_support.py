@@ -7,29 +7,29 @@ import pytest
 from iarnet.analysis.declarations.compose.field_support import (
     SERVICE_FIELD_SUPPORT,
     TOP_LEVEL_FIELD_SUPPORT,
-    FieldSupport,
-    find_unapplied_fields,
+    ComposeFieldSupport,
+    find_unapplied_compose_fields,
 )
 from iarnet.analysis.declarations.yaml_tree import parse_yaml
 
 PAGE = Path(__file__).parents[4] / "docs/compose.md"
 
 
-def unapplied_fields(text: str, table: dict[str, FieldSupport] | None = None) -> list[tuple[str, str, int]]:
+def unapplied_fields(text: str, table: dict[str, ComposeFieldSupport] | None = None) -> list[tuple[str, str, int]]:
     fields = parse_yaml(text, "compose.yaml").mapping("A service")
     return [
         (entry.name, entry.field.level, entry.node.line)
-        for entry in find_unapplied_fields(fields, table or SERVICE_FIELD_SUPPORT)
+        for entry in find_unapplied_compose_fields(fields, table or SERVICE_FIELD_SUPPORT)
     ]
 
 
-def markdown_row(name: str, field: FieldSupport) -> str:
+def markdown_row(name: str, field: ComposeFieldSupport) -> str:
     key, _, value = name.partition("=")
     return f"| `{key}{': ' if value else ''}{value}` | {field.note} |"
 
 
 @pytest.mark.parametrize(("table", "title"), [(SERVICE_FIELD_SUPPORT, "services"), (TOP_LEVEL_FIELD_SUPPORT, "top")])
-def test_documentation_matches_tables(table: dict[str, FieldSupport], title: str) -> None:
+def test_documentation_matches_tables(table: dict[str, ComposeFieldSupport], title: str) -> None:
     text = PAGE.read_text().partition(f"<!-- {title} -->")[2].partition("<!-- end -->")[0]
     sections = {part.partition("\n")[0].strip(): part.splitlines() for part in text.split("### ")[1:]}
     for level in ("supported", "built-in", "no-effect", "blocked", "not-supported"):

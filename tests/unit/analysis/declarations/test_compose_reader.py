@@ -4,26 +4,28 @@ import json
 
 import pytest
 
-from iarnet.analysis.base import Declaration
+from iarnet.analysis.base import DeclarationResult
 from iarnet.analysis.declarations.compose.reader import ComposeReader
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import BuildSpec, EnvVar, HealthCheck, Port, Volume
 from iarnet.models.resources import MIB, Resources
 
 
-def read_compose(text: str, **files: str) -> Declaration:
-    tree = MemoryTree({"compose.yaml": text} | {name.replace("__", "/"): content for name, content in files.items()})
-    declaration = ComposeReader().read(TreeFiles(tree))
+def read_compose(text: str, **files: str) -> DeclarationResult:
+    tree = InMemorySourceTree(
+        {"compose.yaml": text} | {name.replace("__", "/"): content for name, content in files.items()}
+    )
+    declaration = ComposeReader().read(CachedRepoFiles(tree))
     assert declaration is not None
     return declaration
 
 
-def read_service(fields: str, tree: dict[str, str] | None = None) -> tuple[dict[str, object], Declaration]:
+def read_service(fields: str, tree: dict[str, str] | None = None) -> tuple[dict[str, object], DeclarationResult]:
     body = "\n".join(f"    {line}" for line in fields.splitlines())
     text = f"services:\n  web:\n{body}\n"
-    declaration = ComposeReader().read(TreeFiles(MemoryTree({"compose.yaml": text, **(tree or {})})))
+    declaration = ComposeReader().read(CachedRepoFiles(InMemorySourceTree({"compose.yaml": text, **(tree or {})})))
     assert declaration is not None
     return declaration.components[0].facts, declaration
 
@@ -58,13 +60,13 @@ def test_rejects_invalid_file_with_line_number(text: str, message: str, where: s
 
 
 def test_rejects_binary_file() -> None:
-    tree = MemoryTree({"docker-compose.yml": b"\x00\x01"})
+    tree = InMemorySourceTree({"docker-compose.yml": b"\x00\x01"})
     with pytest.raises(InvalidComponent, match="not a text file"):
-        ComposeReader().read(TreeFiles(tree))
+        ComposeReader().read(CachedRepoFiles(tree))
 
 
 def test_returns_none_without_compose_file() -> None:
-    assert ComposeReader().read(TreeFiles(MemoryTree({"a.txt": ""}))) is None
+    assert ComposeReader().read(CachedRepoFiles(InMemorySourceTree({"a.txt": ""}))) is None
 
 
 def test_parses_all_port_syntaxes() -> None:
@@ -206,11 +208,11 @@ def test_translates_volumes_and_warns_about_bind_mounts() -> None:
 def test_falls_back_to_sample_compose_file() -> None:
     """A sample that bind-mounts the source code is for development and is not used."""
     tree = {"docker-compose.example.yml": "services: {web: {build: .}}", "Dockerfile": "FROM node", "a.js": ""}
-    found = ComposeReader().read(TreeFiles(MemoryTree(tree)))
+    found = ComposeReader().read(CachedRepoFiles(InMemorySourceTree(tree)))
     assert found
     assert [component.name for component in found.components] == ["web"]
     tree["docker-compose.example.yml"] = "services:\n  web:\n    build: .\n    volumes:\n      - .:/app\n"
-    assert ComposeReader().read(TreeFiles(MemoryTree(tree))) is None
+    assert ComposeReader().read(CachedRepoFiles(InMemorySourceTree(tree))) is None
 
 
 def test_drops_volumes_over_package_and_build_directories() -> None:
@@ -291,7 +293,7 @@ def test_combines_include_extends_and_override() -> None:
         "Dockerfile": "FROM scratch\n",
         "compose.override.yaml": "services:\n  web:\n    environment: {C: '3'}\n  extra:\n    image: redis:7\n",
     }
-    declaration = ComposeReader().read(TreeFiles(MemoryTree(files)))
+    declaration = ComposeReader().read(CachedRepoFiles(InMemorySourceTree(files)))
     assert declaration
     by_name = {component.name: component for component in declaration.components}
     assert sorted(by_name) == ["api", "db", "extra", "web"]
@@ -309,7 +311,7 @@ def test_override_without_context_keeps_base_context() -> None:
         "deploy/compose.override.yaml": "services:\n  web:\n    build: {args: {A: '1'}}\n",
         "web/Dockerfile": "FROM scratch\n",
     }
-    declaration = ComposeReader().read(TreeFiles(MemoryTree(files)))
+    declaration = ComposeReader().read(CachedRepoFiles(InMemorySourceTree(files)))
     assert declaration
     assert declaration.components[0].facts["build"] == BuildSpec(
         context="web", dockerfile="web/Dockerfile", args={"A": "1"}
@@ -343,7 +345,7 @@ def test_rejects_missing_or_recursive_file_references(text: str, message: str) -
 )
 def test_ignores_placeholder_user(declared: str, user: str | None) -> None:
     declaration = ComposeReader().read(
-        TreeFiles(MemoryTree({"compose.yaml": f"services: {{a: {{image: b, user: '{declared}'}}}}"}))
+        CachedRepoFiles(InMemorySourceTree({"compose.yaml": f"services: {{a: {{image: b, user: '{declared}'}}}}"}))
     )
     assert declaration is not None
     assert declaration.components[0].facts.get("user") == user

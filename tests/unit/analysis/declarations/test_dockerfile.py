@@ -3,9 +3,9 @@
 import pytest
 
 from iarnet.analysis.declarations.dockerfile.reader import DockerfileReader, infer_build_context
-from iarnet.analysis.declarations.dockerfile.stages import read_dockerfile_facts
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.declarations.dockerfile.stages import read_dockerfile_component_fields
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import HealthCheck, Port
 
@@ -23,12 +23,12 @@ CMD ["serve", "now"]
 """
 
 
-def repo_files(**content: str) -> TreeFiles:
-    return TreeFiles(MemoryTree({name.replace("__", "/"): text for name, text in content.items()}))
+def repo_files(**content: str) -> CachedRepoFiles:
+    return CachedRepoFiles(InMemorySourceTree({name.replace("__", "/"): text for name, text in content.items()}))
 
 
 def test_reads_last_stage() -> None:
-    facts, evidence = read_dockerfile_facts(repo_files(Dockerfile=MULTI_STAGE), "Dockerfile")
+    facts, evidence = read_dockerfile_component_fields(repo_files(Dockerfile=MULTI_STAGE), "Dockerfile")
     assert facts == {
         "ports": (Port(port=80), Port(port=53, protocol="udp")),
         "user": "app",
@@ -46,25 +46,25 @@ def test_reads_last_stage() -> None:
 def test_non_root_user_gets_setcap_capabilities() -> None:
     """Root already has the capability."""
     text = "FROM a\nRUN apk add libcap && setcap 'cap_net_bind_service,cap_net_admin=+ep' /bin/a\n"
-    assert "capabilities" not in read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile")[0]
-    facts, _ = read_dockerfile_facts(repo_files(Dockerfile=f"{text}USER 1000:1000\n"), "Dockerfile")
+    assert "capabilities" not in read_dockerfile_component_fields(repo_files(Dockerfile=text), "Dockerfile")[0]
+    facts, _ = read_dockerfile_component_fields(repo_files(Dockerfile=f"{text}USER 1000:1000\n"), "Dockerfile")
     assert facts["capabilities"] == ("NET_BIND_SERVICE",)
 
 
 def test_a_target_names_its_stage_and_stages_inherit() -> None:
     text = "FROM a AS base\nEXPOSE 80\nFROM base AS web\nCMD x\nFROM base AS other\nEXPOSE 90\n"
-    assert read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile", "web")[0] == {
+    assert read_dockerfile_component_fields(repo_files(Dockerfile=text), "Dockerfile", "web")[0] == {
         "ports": (Port(port=80),),
         "start_command": "x",
     }
     with pytest.raises(InvalidComponent, match="no stage 'nope'"):
-        read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile", "nope")
+        read_dockerfile_component_fields(repo_files(Dockerfile=text), "Dockerfile", "nope")
 
 
 @pytest.mark.parametrize("text", ["", "\\", "RUN x\n", "FROM a\nENV A\n", "FROM a\nRUN <<E\nx\n"])
 def test_invalid_dockerfile_fails_at_root_and_warns_elsewhere(text: str) -> None:
     with pytest.raises(InvalidComponent) as raised:
-        read_dockerfile_facts(repo_files(Dockerfile=text), "Dockerfile")
+        read_dockerfile_component_fields(repo_files(Dockerfile=text), "Dockerfile")
     assert raised.value.where == "Dockerfile:1"
     with pytest.raises(InvalidComponent):
         DockerfileReader().read(repo_files(Dockerfile=text))
@@ -75,14 +75,14 @@ def test_invalid_dockerfile_fails_at_root_and_warns_elsewhere(text: str) -> None
 
 
 def test_a_context_is_where_the_copied_files_are() -> None:
-    tree = MemoryTree({"api/Dockerfile": "FROM a\nCOPY api/main.py /\n", "api/main.py": ""})
-    assert infer_build_context(TreeFiles(tree), "api/Dockerfile") == "."
-    tree = MemoryTree({"api/Dockerfile": "FROM a\nCOPY main.py /\n", "api/main.py": "", "main.py": ""})
-    assert infer_build_context(TreeFiles(tree), "api/Dockerfile") == "api"
+    tree = InMemorySourceTree({"api/Dockerfile": "FROM a\nCOPY api/main.py /\n", "api/main.py": ""})
+    assert infer_build_context(CachedRepoFiles(tree), "api/Dockerfile") == "."
+    tree = InMemorySourceTree({"api/Dockerfile": "FROM a\nCOPY main.py /\n", "api/main.py": "", "main.py": ""})
+    assert infer_build_context(CachedRepoFiles(tree), "api/Dockerfile") == "api"
 
 
 def test_variants_are_components_and_development_ones_are_not() -> None:
-    tree = MemoryTree(
+    tree = InMemorySourceTree(
         {
             "a/Dockerfile.api": "FROM a\n",
             "a/Dockerfile.worker": "FROM a\n",
@@ -92,7 +92,7 @@ def test_variants_are_components_and_development_ones_are_not() -> None:
             "docker/Dockerfile": "FROM a\n",
         }
     )
-    declaration = DockerfileReader().read(TreeFiles(tree))
+    declaration = DockerfileReader().read(CachedRepoFiles(tree))
     assert declaration is not None
     assert [(c.name, c.root) for c in declaration.components] == [
         ("api", "a"),
@@ -115,7 +115,9 @@ def test_variants_are_components_and_development_ones_are_not() -> None:
     ],
 )
 def test_infers_ports_without_expose(text: str, ports: list[int]) -> None:
-    facts, _ = read_dockerfile_facts(TreeFiles(MemoryTree({"Dockerfile": text})), "Dockerfile")
+    facts, _ = read_dockerfile_component_fields(
+        CachedRepoFiles(InMemorySourceTree({"Dockerfile": text})), "Dockerfile"
+    )
     assert [port.port for port in facts.get("ports", ())] == ports
 
 
@@ -130,7 +132,7 @@ def test_infers_ports_without_expose(text: str, ports: list[int]) -> None:
     ],
 )
 def test_keeps_volumes_unless_image_populates_them(text: str, expected: list[str]) -> None:
-    facts, _ = read_dockerfile_facts(repo_files(Dockerfile=f"FROM scratch\n{text}\n"), "Dockerfile")
+    facts, _ = read_dockerfile_component_fields(repo_files(Dockerfile=f"FROM scratch\n{text}\n"), "Dockerfile")
     volumes = facts.get("volumes", ())
     assert [volume.path for volume in volumes] == expected
     assert len({volume.name for volume in volumes}) == len(expected)
@@ -147,7 +149,7 @@ def test_workspace_tools_need_workspace_root_as_context(command: str, context: s
         "apps/api/package.json": "{}",
         "apps/api/Dockerfile": f"FROM node\nCOPY . .\nRUN {command}\nCMD node dist\n",
     }
-    assert infer_build_context(TreeFiles(MemoryTree(tree)), "apps/api/Dockerfile") == context
+    assert infer_build_context(CachedRepoFiles(InMemorySourceTree(tree)), "apps/api/Dockerfile") == context
 
 
 def test_prefers_production_variant_that_exposes_a_port() -> None:

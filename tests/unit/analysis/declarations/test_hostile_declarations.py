@@ -5,8 +5,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from iarnet.analysis.engine import analyze
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.errors import IarnetError
 from tests.hypothesis_settings import SEARCH_TIMEOUT_S, search_settings
 from tests.unit.analysis.declarations import test_kubernetes, test_render_blueprint
@@ -65,7 +65,9 @@ FRAGMENTS += [
 def assert_analysis_or_error(files: dict[str, str]) -> None:
     message = "none"
     try:
-        analysis_to_json(analyze(MemoryTree({**CODE, **{path: text.encode() for path, text in files.items()}})))
+        analysis_to_json(
+            analyze(InMemorySourceTree({**CODE, **{path: text.encode() for path, text in files.items()}}))
+        )
     except IarnetError as error:
         message = error.message
     assert message

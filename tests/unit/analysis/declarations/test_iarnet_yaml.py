@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.analysis.base import Declaration
+from iarnet.analysis.base import DeclarationResult
 from iarnet.analysis.declarations import iarnet_yaml
 from iarnet.analysis.declarations.iarnet_yaml import IarnetYamlReader
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.errors import InvalidComponent
 from iarnet.models.component import (
     BuildSpec,
@@ -25,8 +25,8 @@ from iarnet.models.resources import MIB, Resources
 SCHEMA = Path(__file__).parents[4] / "docs/schemas/iarnet.schema.json"
 
 
-def read(text: str) -> Declaration:
-    declaration = IarnetYamlReader().read(TreeFiles(MemoryTree({"iarnet.yaml": text})))
+def read(text: str) -> DeclarationResult:
+    declaration = IarnetYamlReader().read(CachedRepoFiles(InMemorySourceTree({"iarnet.yaml": text})))
     assert declaration is not None
     return declaration
 

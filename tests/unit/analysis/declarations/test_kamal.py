@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 RAILS = {
@@ -26,7 +26,7 @@ volumes:
 
 
 def only_component(files: dict[str, str]) -> Component:
-    (component,) = analyze(MemoryTree(files)).components
+    (component,) = analyze(InMemorySourceTree(files)).components
     return component
 
 

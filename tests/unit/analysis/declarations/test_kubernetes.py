@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.analysis.declarations.yaml_tree import parse_yaml_documents
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis, Evidence
 from iarnet.models.component import Component, HealthCheck, Port
 
@@ -79,7 +79,7 @@ data: {{token: {base64.b64encode(b"abc").decode()}}}
 
 
 def analyze_files(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree(files))
+    return analyze(InMemorySourceTree(files))
 
 
 def component(analysis: Analysis, name: str) -> Component:
@@ -219,14 +219,14 @@ def test_runs_workload_that_a_backing_service_refers_to() -> None:
         "k8s/kafka.yml": WORKLOAD_TEMPLATE.format(name="kafka", image=kafka, value="keeper:2181"),
         "k8s/other.yml": WORKLOAD_TEMPLATE.format(name="other", image="me/other:1", value=""),
     }
-    components = analyze(MemoryTree(files)).components
+    components = analyze(InMemorySourceTree(files)).components
     assert {component.name for component in components} == {"api", "kafka", "keeper"}
 
 
 def test_matches_projects_with_and_without_dockerfile() -> None:
     files = API | {"users/package.json": '{"scripts": {"start": "node a.js"}}', "users/a.js": "listen(1)"}
     files["k8s/users.yml"] = WORKLOAD_TEMPLATE.format(name="users", image="me/users:1", value="configured")
-    components = {component.name: component for component in analyze(MemoryTree(files)).components}
+    components = {component.name: component for component in analyze(InMemorySourceTree(files)).components}
     assert [variable.value for variable in components["users"].env if variable.name == "A"] == ["configured"]
 
 
@@ -239,7 +239,7 @@ def test_service_names_become_aliases() -> None:
         f"k8s/{name}.yml": (SERVICE + labeled).format(name=name, image=image, value="")
         for name, image in (("api", "me/api"), ("mongo", "mongo"), ("users-db", "mongo"))
     }
-    aliases = {component.name: component.aliases for component in analyze(MemoryTree(files)).components}
+    aliases = {component.name: component.aliases for component in analyze(InMemorySourceTree(files)).components}
     assert aliases == {"api": ("api-svc",), "mongo": ("mongo-svc", "users-db", "users-db-svc")}
 
 

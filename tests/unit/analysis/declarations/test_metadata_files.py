@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 
 PYTHON = {
@@ -13,7 +13,7 @@ PYTHON = {
 
 
 def analyze_files(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree({**PYTHON, **files}))
+    return analyze(InMemorySourceTree({**PYTHON, **files}))
 
 
 def component_env(analysis: Analysis, name: str = "api") -> dict[str, tuple[str | None, str | None, bool]]:

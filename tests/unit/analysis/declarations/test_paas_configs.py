@@ -4,8 +4,8 @@ import pytest
 
 from iarnet.analysis.declarations.paas_configs import PaasConfigReader
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import Component
 
@@ -13,7 +13,7 @@ PYTHON = {"requirements.txt": "flask\n", "web.py": "import flask\napp = flask.Fl
 
 
 def analyze_files(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree({**PYTHON, **files}))
+    return analyze(InMemorySourceTree({**PYTHON, **files}))
 
 
 def only_component(files: dict[str, str]) -> Component:
@@ -70,5 +70,5 @@ def test_heroku_yml_declares_start_command() -> None:
 @pytest.mark.parametrize("text", ["{", "[[[", "[]", '{"deploy": 1}', '{"deploy": {"startCommand": 7}}', "\0"])
 def test_invalid_file_declares_no_components(text: str) -> None:
     for name in ("railpack.json", "railway.toml", "fly.toml", "heroku.yml"):
-        declaration = PaasConfigReader().read(TreeFiles(MemoryTree({name: text})))
+        declaration = PaasConfigReader().read(CachedRepoFiles(InMemorySourceTree({name: text})))
         assert declaration is None or not declaration.components

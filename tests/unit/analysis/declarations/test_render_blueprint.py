@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import Component, HealthCheck
@@ -50,7 +50,7 @@ envVarGroups:
 
 
 def analyze_blueprint(text: str) -> Analysis:
-    return analyze(MemoryTree({**CODE, "render.yaml": text}))
+    return analyze(InMemorySourceTree({**CODE, "render.yaml": text}))
 
 
 def component(analysis: Analysis, name: str) -> Component:

@@ -4,19 +4,19 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from iarnet.analysis.base import Ecosystem, ProjectProfile
-from iarnet.analysis.memory_tree import MemoryTree
-from iarnet.analysis.repo_files import TreeFiles
+from iarnet.analysis.base import EcosystemDetector, ProjectProfile
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
+from iarnet.analysis.repo_files import CachedRepoFiles
 
 
 def try_detect(
-    ecosystem: Ecosystem, files: Mapping[str, str], root: str = ".", start: str | None = None
+    ecosystem: EcosystemDetector, files: Mapping[str, str], root: str = ".", start: str | None = None
 ) -> ProjectProfile | None:
-    return ecosystem.detect(TreeFiles(MemoryTree(files)), root, start)
+    return ecosystem.detect(CachedRepoFiles(InMemorySourceTree(files)), root, start)
 
 
 def detect(
-    ecosystem: Ecosystem, files: Mapping[str, str], root: str = ".", start: str | None = None
+    ecosystem: EcosystemDetector, files: Mapping[str, str], root: str = ".", start: str | None = None
 ) -> ProjectProfile:
     profile = try_detect(ecosystem, files, root, start)
     assert profile is not None

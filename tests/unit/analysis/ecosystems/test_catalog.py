@@ -6,9 +6,9 @@ from dataclasses import dataclass, field
 import pytest
 
 from iarnet.analysis.base import ProjectProfile
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from tests.unit.analysis.ecosystems.detection import env_values, evidence_for, first_port, optional_env, try_detect
 
 
@@ -274,7 +274,7 @@ def test_php_installs_extensions_of_locked_packages() -> None:
         "composer.json": '{"require": {"ext-SimpleXML": "*", "ext-intl": "*"}}',
         "composer.lock": json.dumps(locked, indent=4),
     }
-    web = analyze(MemoryTree(files)).components[0]
+    web = analyze(InMemorySourceTree(files)).components[0]
     assert web.build
     assert 'RUN ["docker-php-ext-install", "gd", "intl"]' in (web.build.dockerfile_inline or "")
 
@@ -298,17 +298,17 @@ def test_php_version_satisfies_locked_packages(
         "composer.json": json.dumps({"require": manifest}),
         "composer.lock": json.dumps({"packages": packages}, indent=4),
     }
-    web = analyze(MemoryTree(files)).components[0]
+    web = analyze(InMemorySourceTree(files)).components[0]
     assert web.build
     assert (web.build.dockerfile_inline or "").startswith(f"FROM php:{version}-apache\n")
 
 
 def test_vendored_php_packages_are_not_installed() -> None:
     files = {"index.php": "<?php", "composer.json": '{"config": {"vendor-dir": "inc/vendor"}}'}
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert web.build
     assert "composer" in (web.build.dockerfile_inline or "")
-    [web] = analyze(MemoryTree({**files, "inc/vendor/autoload.php": "<?php"})).components
+    [web] = analyze(InMemorySourceTree({**files, "inc/vendor/autoload.php": "<?php"})).components
     assert web.build
     assert "composer" not in (web.build.dockerfile_inline or "")
 
@@ -326,7 +326,7 @@ def test_vendored_php_packages_are_not_installed() -> None:
 )
 def test_builds_php_assets_that_are_not_committed(manifest: dict[str, object], ignored: str, script: str) -> None:
     files = {"public/index.php": "<?php", "package.json": json.dumps(manifest), ".gitignore": ignored}
-    [web] = analyze(MemoryTree({**files, "composer.json": "{}"})).components
+    [web] = analyze(InMemorySourceTree({**files, "composer.json": "{}"})).components
     assert web.build
     assert ('RUN ["npm", "run"' in (web.build.dockerfile_inline or "")) == bool(script)
     assert f'RUN ["npm", "run", "{script}"]' in (web.build.dockerfile_inline or "") or not script

@@ -4,8 +4,8 @@ import dockerfile as parser
 import pytest
 
 from iarnet.analysis.base import ProjectProfile
-from iarnet.analysis.dockerfiles.instructions import cmd_instruction, exec_last_command, needs_shell
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.dockerfiles.instructions import cmd_instruction, needs_shell, prefix_last_command_with_exec
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from tests.unit.analysis.ecosystems.detection import package_json, try_detect
 
 BUILD_SAMPLES = {
@@ -72,9 +72,9 @@ def test_cmd_instruction(command: str, expected: str) -> None:
 
 def test_shell_detection_and_exec() -> None:
     assert [needs_shell(c) for c in ("a b", "a $B", "a *.js", "~/a", "")] == [False, True, True, True, True]
-    assert exec_last_command("cd x && a") == "cd x && exec a"
-    assert exec_last_command("a || b; c") == "a || b; exec c"
-    assert exec_last_command("a; b || c") == "a; b || c"
+    assert prefix_last_command_with_exec("cd x && a") == "cd x && exec a"
+    assert prefix_last_command_with_exec("a || b; c") == "a || b; exec c"
+    assert prefix_last_command_with_exec("a; b || c") == "a; b || c"
 
 
 @pytest.mark.parametrize(

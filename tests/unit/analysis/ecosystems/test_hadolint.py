@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from tests.unit.analysis.ecosystems.detection import try_detect
 from tests.unit.analysis.ecosystems.test_catalog import PROJECTS
 from tests.unit.analysis.ecosystems.test_generated_dockerfiles import BUILD_SAMPLES

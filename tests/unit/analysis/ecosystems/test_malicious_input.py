@@ -4,8 +4,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from iarnet.analysis.base import Ecosystem
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.base import EcosystemDetector
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.errors import InvalidComponent
 from tests.unit.analysis.ecosystems.detection import try_detect
 
@@ -144,7 +144,7 @@ def all_detectors_finish(files: dict[str, str], start: str | None = None) -> boo
     return all(_detector_finishes(ecosystem, files, start) for ecosystem in ECOSYSTEMS)
 
 
-def _detector_finishes(ecosystem: Ecosystem, files: dict[str, str], start: str | None) -> bool:
+def _detector_finishes(ecosystem: EcosystemDetector, files: dict[str, str], start: str | None) -> bool:
     try:
         profile = try_detect(ecosystem, files, start=start)
     except InvalidComponent as error:

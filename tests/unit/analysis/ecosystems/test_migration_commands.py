@@ -10,7 +10,7 @@ from iarnet.analysis.ecosystems.go.detector import GoDetector
 from iarnet.analysis.ecosystems.node.detector import NodeDetector
 from iarnet.analysis.ecosystems.python.detector import PythonDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from tests.unit.analysis.ecosystems.detection import detect
 
 SERVER = "const app = require('express')()\napp.listen(3000)\n"
@@ -123,7 +123,7 @@ def test_enables_run_migrations_variable() -> None:
     code = 'package main\nimport "net/http"\nvar known = map[string]bool{"RUN_MIGRATIONS": false}\n'
     files = {"go.mod": "module a\n", "main.go": f'{code}func main() {{ http.ListenAndServe(":80", nil) }}\n'}
     assert "RUN_MIGRATIONS" in {variable.name for variable in detect(GoDetector(), files).env}
-    [component] = analyze(MemoryTree(files)).components
+    [component] = analyze(InMemorySourceTree(files)).components
     assert {v.name: v.value for v in component.env}["RUN_MIGRATIONS"] == "true"
 
 
@@ -165,7 +165,7 @@ def test_adds_migration_to_a_dockerfile_that_only_starts_the_server(
     files = DJANGO | {"Dockerfile": f"FROM python\nCOPY . .\nEXPOSE 80\n{dockerfile}\n"}
     if compose:
         files["compose.yaml"] = f"services: {{web: {{build: ., ports: ['80'], {compose}}}}}"
-    (web,) = analyze(MemoryTree(files)).components
+    (web,) = analyze(InMemorySourceTree(files)).components
     assert (web.command or (None,))[-1] == command
     assert web.health
     assert web.health.start_period_s == 600
@@ -175,7 +175,7 @@ def test_adds_migration_for_a_project_below_its_dockerfile() -> None:
     image = "FROM python\nCOPY src .\nEXPOSE 80\nCMD gunicorn shop.wsgi\n"
     files = {"requirements.txt": "django", "Dockerfile": image}
     files |= {f"src/{path}": text for path, text in DJANGO.items() if path.endswith(".py")}
-    (web,) = analyze(MemoryTree(files)).components
+    (web,) = analyze(InMemorySourceTree(files)).components
     assert (web.command or ("",))[-1] == f"{MIGRATE_PREFIX}gunicorn shop.wsgi"
 
 
@@ -183,14 +183,14 @@ def test_migration_waits_for_a_healthy_database() -> None:
     depends_on = "depends_on: {db: {condition: service_started}}"
     compose = f"services: {{web: {{build: ., ports: ['80'], {depends_on}}}, db: {{image: 'postgres:17'}}}}"
     image = "FROM python\nCOPY . .\nCMD gunicorn shop.wsgi\n"
-    analysis = analyze(MemoryTree(DJANGO | {"compose.yaml": compose, "Dockerfile": image}))
+    analysis = analyze(InMemorySourceTree(DJANGO | {"compose.yaml": compose, "Dockerfile": image}))
     assert [(edge.from_, edge.to, edge.condition) for edge in analysis.edges] == [("web", "db", "healthy")]
 
 
 def test_quotes_factory_call_for_the_shell() -> None:
     image = 'FROM python\nCOPY . .\nEXPOSE 80\nCMD ["gunicorn", "shop.app:create_app()"]\n'
     files = {"requirements.txt": "flask\nalembic", "alembic.ini": "", "shop/app.py": "from flask import Flask\n"}
-    (web,) = analyze(MemoryTree(files | {"Dockerfile": image})).components
+    (web,) = analyze(InMemorySourceTree(files | {"Dockerfile": image})).components
     assert (web.command or ("",))[-1] == "alembic upgrade head; exec gunicorn 'shop.app:create_app()'"
 
 
@@ -206,7 +206,7 @@ def test_quotes_factory_call_for_the_shell() -> None:
 )
 def test_adds_migration_only_with_a_pass_through_entrypoint(entry: str, script: str, *, migrated: bool) -> None:
     image = f"FROM python\nCOPY . .\nEXPOSE 80\nENTRYPOINT {json.dumps(entry.split())}\nCMD gunicorn shop.wsgi\n"
-    (web,) = analyze(MemoryTree(DJANGO | {"Dockerfile": image, "bin/start": script})).components
+    (web,) = analyze(InMemorySourceTree(DJANGO | {"Dockerfile": image, "bin/start": script})).components
     assert (web.command is not None) == migrated
 
 
@@ -220,17 +220,19 @@ def test_adds_migration_only_with_a_pass_through_entrypoint(entry: str, script: 
 )
 def test_skips_migration_that_another_component_runs(services: str) -> None:
     files = DJANGO | {"Dockerfile": "FROM python\nCMD gunicorn shop.wsgi\n", "compose.yaml": f"services: {services}"}
-    assert not next(one for one in analyze(MemoryTree(files)).components if one.name == "web").command
+    assert not next(one for one in analyze(InMemorySourceTree(files)).components if one.name == "web").command
 
 
 def test_rails_gets_db_prepare_and_a_secret_key() -> None:
     files = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
-    (web,) = analyze(MemoryTree(files)).components
+    (web,) = analyze(InMemorySourceTree(files)).components
     assert web.build
     assert "bundle exec rails db:prepare; exec bundle exec rails server" in (web.build.dockerfile_inline or "")
     key = next(one for one in web.env if one.name == "SECRET_KEY_BASE")
     assert (key.value, key.secret) == ("{secret}{secret}", "keys/secret-key-base"), "Phoenix requires 64 characters"
-    with_release = analyze(MemoryTree({**files, "Procfile": "web: puma\nrelease: rails db:migrate\n"})).components
+    with_release = analyze(
+        InMemorySourceTree({**files, "Procfile": "web: puma\nrelease: rails db:migrate\n"})
+    ).components
     assert not any("db:prepare" in (one.build.dockerfile_inline or "") for one in with_release if one.build)
 
 
@@ -238,7 +240,7 @@ def test_symfony_runs_in_production_mode_with_migrations() -> None:
     packages = {"symfony/framework-bundle": "7", "doctrine/doctrine-migrations-bundle": "3"}
     files = {"composer.json": json.dumps({"require": packages}), "public/index.php": "", "migrations/1.php": ""}
     config = {"config/packages/framework.yaml": "framework:\n  secret: '%env(APP_SECRET)%'\n"}
-    (web,) = analyze(MemoryTree(files | config)).components
+    (web,) = analyze(InMemorySourceTree(files | config)).components
     values = {one.name: one.value for one in web.env}
     assert values["APP_SECRET"] == "{secret}"
     assert web.build
@@ -272,7 +274,7 @@ def test_elixir() -> None:
 
 
 def test_django_start_script_is_left_unchanged() -> None:
-    (web,) = analyze(MemoryTree(DJANGO | {"Procfile": "web: bash run.sh\n"})).components
+    (web,) = analyze(InMemorySourceTree(DJANGO | {"Procfile": "web: bash run.sh\n"})).components
     assert web.build
     assert 'CMD ["bash", "run.sh"]' in (web.build.dockerfile_inline or "")
 
@@ -281,7 +283,7 @@ def test_own_dockerfile_finds_migration_tool_in_node_modules() -> None:
     manifest = {"dependencies": {"express": "4", "sequelize": "6"}, "devDependencies": {"sequelize-cli": "6"}}
     files = {"package.json": json.dumps(manifest), "index.js": "require('express')().listen(80)"}
     files |= {"Dockerfile": "FROM node:20\nCOPY . .\nEXPOSE 80\nCMD node index.js\n", "migrations/1.js": ""}
-    (api,) = analyze(MemoryTree(files)).components
+    (api,) = analyze(InMemorySourceTree(files)).components
     assert (api.command or (None,))[
         -1
     ] == "PATH=$PWD/node_modules/.bin:$PATH sequelize db:migrate; exec node index.js"

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.analysis.ecosystems.node.detector import NodeDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from tests.unit.analysis.ecosystems.detection import detect, first_port, package_json
 
 PACKAGE = package_json(
@@ -49,5 +49,5 @@ def test_declared_environment_variable_sets_the_port() -> None:
     main = MAIN % ("TCP", "host: '0.0.0.0', port: process.env.USERS_PORT")
     compose = "services: {users: {build: users, environment: {USERS_PORT: 8003}}}"
     files = {"compose.yml": compose, "users/package.json": PACKAGE, "users/src/main.ts": main}
-    (users,) = analyze(MemoryTree(files)).components
+    (users,) = analyze(InMemorySourceTree(files)).components
     assert [port.port for port in users.ports] == [8003]

@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.analysis.ecosystems.node.detector import NodeDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from tests.unit.analysis.ecosystems.detection import detect, package_json, required_env
 
 NEXT = {"next": "16", "pg": "8"}
@@ -79,7 +79,9 @@ def test_sveltekit_environment_variables() -> None:
 )
 def test_generates_secrets_that_auth_libraries_read(library: str, name: str) -> None:
     manifest = package_json(scripts={"build": "next build"}, dependencies=NEXT | {library: "1"})
-    web = next(each for each in analyze(MemoryTree({"package.json": manifest})).components if each.name == "web")
+    web = next(
+        each for each in analyze(InMemorySourceTree({"package.json": manifest})).components if each.name == "web"
+    )
     assert {variable.name: variable.value for variable in web.env}[name] == "{secret}"
 
 
@@ -89,7 +91,7 @@ def test_next_public_url_is_substituted_at_startup() -> None:
         "app/a.ts": "process.env.NEXT_PUBLIC_APP_URL!",
         ".env.example": "NEXT_PUBLIC_APP_URL=http://localhost:3000",
     }
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert web.build
     start = (web.build.dockerfile_inline or "").rpartition("CMD ")[2]
     assert "grep -rlsF http://localhost:3000 .next/static" in start

@@ -7,7 +7,7 @@ import pytest
 
 from iarnet.analysis.ecosystems.node.detector import NodeDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 from tests.unit.analysis.ecosystems.detection import detect, first_port, optional_env, package_json
 
@@ -40,7 +40,9 @@ NX = {
 
 
 def components(files: dict[str, str]) -> dict[str, Component]:
-    return {component.name: component for component in analyze(MemoryTree(files)).components if component.build}
+    return {
+        component.name: component for component in analyze(InMemorySourceTree(files)).components if component.build
+    }
 
 
 def test_each_nx_application_is_a_component() -> None:

@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.analysis.ecosystems.python.detector import PythonDetector
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from tests.unit.analysis.ecosystems.detection import (
     detect,
     env_values,
@@ -291,7 +291,7 @@ def test_nested_pydantic_settings() -> None:
     assert optional_env(profile) == {"SHOP_DATABASE__HOSTNAME", "SHOP_LEVEL"}
     compose = "services: {db: {image: 'postgres:17', environment: [POSTGRES_PASSWORD=p]}, web: {build: .}}"
     image = {"Dockerfile": "FROM python\nCOPY . .\nCMD fastapi run\n", "compose.yaml": compose}
-    web = next(each for each in analyze(MemoryTree(files | image)).components if each.name == "web")
+    web = next(each for each in analyze(InMemorySourceTree(files | image)).components if each.name == "web")
     values = {variable.name: variable.value for variable in web.env}
     assert (values["SHOP_DATABASE__HOSTNAME"], values["SHOP_DATABASE__PASSWORD"]) == ("db", "p")
 

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.ecosystems.python.detector import PythonDetector
-from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_recovery
+from iarnet.analysis.ecosystems.python.syntax_recovery import parse_with_syntax_recovery
 from tests.unit.analysis.ecosystems.detection import detect, warning_codes
 
 SHOP = """import os
@@ -59,7 +59,7 @@ def test_syntax_error_only_adds_a_warning(right: str, wrong: str, line: int) -> 
 
 
 def test_keeps_the_beginning_of_a_file_with_many_errors() -> None:
-    tree, error = parse_with_recovery(SHOP + 'print "hello"\n' * 5000)
+    tree, error = parse_with_syntax_recovery(SHOP + 'print "hello"\n' * 5000)
     assert len(tree.body) > 4
     assert error
     assert error.lineno == 22

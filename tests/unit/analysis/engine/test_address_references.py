@@ -1,7 +1,7 @@
 """Edges inferred from addresses in code and configuration."""
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 
 API = {
@@ -17,7 +17,7 @@ def edges(files: dict[str, str]) -> set[tuple[str, str]]:
 
 
 def analyze_with_backend(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree({**API, **files}))
+    return analyze(InMemorySourceTree({**API, **files}))
 
 
 def test_dev_proxy_creates_edge_by_name_or_port() -> None:
@@ -82,7 +82,7 @@ def test_extended_database_image_is_that_database() -> None:
         "COPY a.sql /docker-entrypoint-initdb.d/\n",
         "store/a.sql": "",
     }
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     by_name = {component.name: component for component in analysis.components}
     assert sorted(by_name) == ["api", "store"]
     assert (by_name["store"].kind, by_name["store"].ports[0].port) == ("database", 3306)

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 NODE = {"package.json": '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4"}}'}
 
@@ -21,13 +21,13 @@ NODE = {"package.json": '{"scripts": {"start": "node a.js"}, "dependencies": {"e
 )
 def test_sets_conventional_defaults(name: str, value: str | None) -> None:
     code = f"require('express')().listen(1234); sign(process.env.{name})"
-    (found,) = analyze(MemoryTree(NODE | {"a.js": code})).components
+    (found,) = analyze(InMemorySourceTree(NODE | {"a.js": code})).components
     assert {variable.name: variable.value for variable in found.env}[name] == value
 
 
 def test_keeps_default_from_code() -> None:
     code = "require('express')().listen(1234); sign(process.env.JWT_EXPIRES_IN || '2h')"
-    (found,) = analyze(MemoryTree(NODE | {"a.js": code})).components
+    (found,) = analyze(InMemorySourceTree(NODE | {"a.js": code})).components
     assert [variable.value for variable in found.env if variable.name == "JWT_EXPIRES_IN"] == [None]
 
 
@@ -37,5 +37,5 @@ def test_local_libsql_file_gets_dummy_token() -> None:
     )
     files = {"package.json": '{"dependencies": {"express": "4", "@libsql/client": "1"}}', "index.js": code}
     for example, token in (("file:dev.db", "none"), ("libsql://shop.turso.io", None)):
-        [api] = analyze(MemoryTree({**files, ".env.example": f"DATABASE_URL={example}"})).components
+        [api] = analyze(InMemorySourceTree({**files, ".env.example": f"DATABASE_URL={example}"})).components
         assert {variable.name: variable.value for variable in api.env}["DATABASE_AUTH_TOKEN"] == token

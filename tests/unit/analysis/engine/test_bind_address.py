@@ -3,14 +3,14 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 
 GO = 'package main\n\nfunc main() {\n\thttp.ListenAndServe("localhost:8080", nil)\n}\n'
 
 
 def analyze_files(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree(files))
+    return analyze(InMemorySourceTree(files))
 
 
 def test_generated_image_binds_all_interfaces() -> None:
@@ -45,7 +45,7 @@ def test_django_allows_all_hosts(hosts: str) -> None:
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
         "shop/settings.py": f"DEBUG = True\nALLOWED_HOSTS = {hosts}\n",
     }
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     build = analysis.components[0].build
     assert build
     assert """RUN ["sed", "-i", "2s/= *[[(]/&'*', /", "./shop/settings.py"]""" in (build.dockerfile_inline or "")

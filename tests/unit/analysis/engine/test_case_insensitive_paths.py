@@ -3,7 +3,7 @@
 from itertools import pairwise
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 EXPRESS = '{"dependencies": {"express": "4"}}'
 SERVER = "const users = require('./Routes/Users')\nrequire('express')().listen(3000)\n"
@@ -11,7 +11,7 @@ SERVER = "const users = require('./Routes/Users')\nrequire('express')().listen(3
 
 def line_after_copy(files: dict[str, str]) -> str:
     """Return the Dockerfile line that follows the `COPY` of the sources."""
-    [component] = analyze(MemoryTree(files)).components
+    [component] = analyze(InMemorySourceTree(files)).components
     assert component.build
     lines = (component.build.dockerfile_inline or "").split("\n")
     return next(after for line, after in pairwise(lines) if line.endswith(" . ."))

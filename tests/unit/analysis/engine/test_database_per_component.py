@@ -5,7 +5,7 @@ import re
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 PACKAGE = '{{"name": "{name}", "main": "index.js", "dependencies": {{"express": "4", "{driver}": "1"}}}}'
@@ -18,7 +18,7 @@ def analyze_services(driver: str, **addresses: str) -> dict[str, Component]:
         files[f"{name}/package.json"] = PACKAGE.format(name=name, driver=driver)
         files[f"{name}/index.js"] = "require('express')().listen(3000); connect(process.env.DATABASE_URL)"
         files[f"{name}/.env.example"] = f"DATABASE_URL={address}\n"
-    return {component.name: component for component in analyze(MemoryTree(files)).components}
+    return {component.name: component for component in analyze(InMemorySourceTree(files)).components}
 
 
 def url(component: Component) -> str:
@@ -64,7 +64,7 @@ def test_root_user_gets_no_grant(login: str, shared: bool) -> None:
     for name in ("orders", "people"):
         files[f"{name}/package.json"] = PACKAGE.format(name=name, driver="mysql2")
         files[f"{name}/index.js"] = f"connect('mysql://{login}@localhost/{name}'); require('express')().listen(3000)"
-    server = next(c for c in analyze(MemoryTree(files)).components if c.name == "mysql")
+    server = next(c for c in analyze(InMemorySourceTree(files)).components if c.name == "mysql")
     script = server.files[0].value or ""
     assert "CREATE DATABASE" in script
     assert ("GRANT ALL" in script) == shared

@@ -3,7 +3,7 @@
 import json
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 MAIN = "class App { public static void main(String[] a) {} }"
 WEB = ("org.springframework.boot", "spring-boot-starter-web")
@@ -22,7 +22,7 @@ def java_project(directory: str, manifest: str, **more: str) -> dict[str, str]:
 
 
 def edges(files: dict[str, str]) -> set[tuple[str, str]]:
-    return {(edge.from_, edge.to) for edge in analyze(MemoryTree(files)).edges}
+    return {(edge.from_, edge.to) for edge in analyze(InMemorySourceTree(files)).edges}
 
 
 def test_configures_spring_cloud_clients() -> None:
@@ -30,9 +30,13 @@ def test_configures_spring_cloud_clients() -> None:
     files |= java_project("central", pom(WEB, (CLOUD, "spring-cloud-config-server")))
     clients = ((CLOUD, "spring-cloud-starter-netflix-eureka-client"), (CLOUD, "spring-cloud-starter-config"))
     files |= java_project("stock", pom(WEB, *clients))
-    stock = next(component for component in analyze(MemoryTree(files)).components if component.name == "stock")
+    stock = next(
+        component for component in analyze(InMemorySourceTree(files)).components if component.name == "stock"
+    )
     env = {one.name: one.value or "" for one in stock.env}
-    registry = next(c.port.port for c in analyze(MemoryTree(files)).components if c.name == "registry" and c.port)
+    registry = next(
+        c.port.port for c in analyze(InMemorySourceTree(files)).components if c.name == "registry" and c.port
+    )
     assert json.loads(env["SPRING_APPLICATION_JSON"])["eureka"] == {
         "client": {"serviceUrl": {"defaultZone": f"http://registry:{registry}/eureka/"}},
         "instance": {"hostname": "stock"},
@@ -146,22 +150,24 @@ def test_includes_dependencies_of_local_modules() -> None:
 def test_uses_last_of_numbered_tutorial_parts() -> None:
     app = "from flask import Flask\napp = Flask(__name__)\n"
     parts = {f"part{number}/shop/__init__.py": app for number in (1, 2, 10)}
-    [api] = analyze(MemoryTree({"requirements.txt": "flask\n", **parts})).components
+    [api] = analyze(InMemorySourceTree({"requirements.txt": "flask\n", **parts})).components
     assert "part10.shop:app" in ((api.build and api.build.dockerfile_inline) or "")
 
 
 def test_caps_versions_by_api_usage() -> None:
     code = "from flask import Flask\napp = Flask(__name__)\ndb.create_all(app=app)\n"
-    [api] = analyze(MemoryTree({"requirements.txt": "flask\nFlask-SQLAlchemy\n", "app.py": code})).components
+    [api] = analyze(InMemorySourceTree({"requirements.txt": "flask\nFlask-SQLAlchemy\n", "app.py": code})).components
     dockerfile = (api.build and api.build.dockerfile_inline) or ""
     assert '"flask-sqlalchemy<=2.99", "flask<2.3", "sqlalchemy<2", "werkzeug<3"' in dockerfile
-    [api] = analyze(MemoryTree({"requirements.txt": "flask\nFlask-SQLAlchemy==3.1.1\n", "app.py": code})).components
+    [api] = analyze(
+        InMemorySourceTree({"requirements.txt": "flask\nFlask-SQLAlchemy==3.1.1\n", "app.py": code})
+    ).components
     assert "flask-sqlalchemy<" not in ((api.build and api.build.dockerfile_inline) or "")
 
 
 def test_gunicorn_gets_http_health_check() -> None:
     code = "from flask import Flask\napp = Flask(__name__)\n"
-    [api] = analyze(MemoryTree({"requirements.txt": "flask\n", "app.py": code})).components
+    [api] = analyze(InMemorySourceTree({"requirements.txt": "flask\n", "app.py": code})).components
     assert api.health
     assert (api.kind, api.health.type) == ("api", "http")
 
@@ -170,7 +176,7 @@ def test_installs_packages_declared_in_parent_directory() -> None:
     top = {"package.json": json.dumps({"dependencies": {"express": "4", "is-empty": "^1.2", "pg": "8"}})}
     code = {"server.js": "require('express')().listen(5000)", "client/src/a.js": "import empty from 'is-empty'\n"}
     manifest = {"scripts": {"build": "react-scripts build"}, "dependencies": {"react-scripts": "5"}}
-    components = analyze(MemoryTree({**top, **code, "client/package.json": json.dumps(manifest)})).components
+    components = analyze(InMemorySourceTree({**top, **code, "client/package.json": json.dumps(manifest)})).components
     dockerfiles = {
         component.name: (component.build and component.build.dockerfile_inline) or "" for component in components
     }
@@ -180,6 +186,6 @@ def test_installs_packages_declared_in_parent_directory() -> None:
 def test_installs_undeclared_imports() -> None:
     code = "from flask import Flask\nfrom flask_migrate import Migrate\nimport dotenv, shop\napp = Flask(__name__)\n"
     files = {"requirements.txt": "flask==3.0.3\n", "app.py": code, "shop.py": "import requests\nimport unheard_of\n"}
-    [api] = analyze(MemoryTree({**files, "dotenv/__init__.py": ""})).components
+    [api] = analyze(InMemorySourceTree({**files, "dotenv/__init__.py": ""})).components
     dockerfile = (api.build and api.build.dockerfile_inline) or ""
     assert '"--requirement", "requirements.txt", "flask-migrate", "requests"]' in dockerfile

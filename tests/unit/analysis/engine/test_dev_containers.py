@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 NODE = {
@@ -14,7 +14,7 @@ NODE = {
 
 
 def analyze_compose(compose: str) -> list[Component]:
-    return list(analyze(MemoryTree({**NODE, "compose.yaml": compose})).components)
+    return list(analyze(InMemorySourceTree({**NODE, "compose.yaml": compose})).components)
 
 
 def test_drops_duplicate_idle_container() -> None:
@@ -79,6 +79,6 @@ def test_build_arg_default_wins_over_development_example() -> None:
     compose = "services: {{app: {{build: {{context: ., args: ['NODE_ENV=${{NODE_ENV{}}}']}}, ports: ['80:80']}}}}"
     for default, expected in ((":-production", "production"), ("", "development")):
         files = {**NODE, "compose.yaml": compose.format(default), ".env.example": "NODE_ENV=development\n"}
-        [app] = analyze(MemoryTree(files)).components
+        [app] = analyze(InMemorySourceTree(files)).components
         assert app.build
         assert app.build.args == {"NODE_ENV": expected}

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 GO = {
@@ -15,7 +15,7 @@ START = 'COPY --from=build /shop /shop\nENTRYPOINT ["/shop"]\n'
 
 def analyze_shop(dockerfile: str = "", **more: str) -> Component:
     files = {**GO, "Dockerfile": f"FROM golang AS build\nFROM scratch\n{dockerfile}{START}", **more}
-    (shop,) = analyze(MemoryTree({name.replace("__", "/"): text for name, text in files.items()})).components
+    (shop,) = analyze(InMemorySourceTree({name.replace("__", "/"): text for name, text in files.items()})).components
     return shop
 
 
@@ -98,5 +98,5 @@ def test_image_env_overrides_code_default() -> None:
         "src/main.rs": "fn main() {}",
     }
     files = {**rocket, "Dockerfile": "FROM rust\nENV ROCKET_PORT=80\nEXPOSE 80\nCMD shop\n"}
-    (shop,) = analyze(MemoryTree(files)).components
+    (shop,) = analyze(InMemorySourceTree(files)).components
     assert "ROCKET_PORT" not in {variable.name for variable in shop.env if variable.value}

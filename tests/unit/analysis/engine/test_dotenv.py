@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 LOADS = "if err := godotenv.Load(); err != nil { log.Fatal(err) }"
@@ -19,7 +19,7 @@ DOCKERFILE = "FROM golang:1.23\nWORKDIR /srv\nCOPY . .\nCMD go run .\n"
 
 
 def first_component(files: dict[str, str]) -> Component:
-    return analyze(MemoryTree(files)).components[0]
+    return analyze(InMemorySourceTree(files)).components[0]
 
 
 def test_detects_variables_read_through_a_helper() -> None:

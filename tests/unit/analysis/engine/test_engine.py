@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from iarnet.analysis.dependency_edges import points_to_host
+from iarnet.analysis.dependency_edges import env_points_to_host
 from iarnet.analysis.ecosystems.python.detector import PythonDetector
 from iarnet.analysis.engine import analyze
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.errors import InvalidComponent, NothingToRun
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, BuildSpec, Component, EnvVar, HealthCheck, Port
@@ -27,7 +27,7 @@ def flask(*reads: str, requirements: str = "", root: str = "") -> dict[str, str]
 
 
 def analyze_files(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree(files), PYTHON)
+    return analyze(InMemorySourceTree(files), PYTHON)
 
 
 def get_component(analysis: Analysis, name: str) -> Component:
@@ -252,7 +252,7 @@ def test_custom_port_variable_follows_declared_port() -> None:
     compose = "services: {web: {build: ., ports: ['80:8080']}}"
     code = "require('express')().listen(process.env.NOTES_PORT || 3000)"
     files = {"package.json": '{"dependencies": {"express": "4"}}', "server.js": code, "compose.yaml": compose}
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert {v.name: v.value for v in web.env}["NOTES_PORT"] == "8080"
 
 
@@ -411,7 +411,7 @@ def test_declared_dependency_gets_conventional_variable() -> None:
     ],
 )
 def test_the_host_in_a_value(name: str, value: str, host: str | None) -> None:
-    assert [candidate for candidate in ("db", "web", "app") if points_to_host(name, value, candidate)] == (
+    assert [candidate for candidate in ("db", "web", "app") if env_points_to_host(name, value, candidate)] == (
         [host] if host else []
     )
 
@@ -448,7 +448,7 @@ def test_publishes_api_called_from_browser() -> None:
     """A server-rendered front end and its API keep their development ports."""
     next_js = '{"scripts": {"build": "next build", "start": "next start"}, "dependencies": {"next": "15"}}'
     files = {"web/package.json": next_js, "web/app/page.js": "fetch(process.env.NEXT_PUBLIC_API_URL)"}
-    analysis = analyze(MemoryTree(files | flask(root="api")))
+    analysis = analyze(InMemorySourceTree(files | flask(root="api")))
     ports = {c.name: (c.port.publish, c.port.host_port) for c in analysis.components if c.port}
     assert ports == {"web": ("prefer", 3000), "api": ("prefer", 8000)}
     assert env(get_component(analysis, "web"))["NEXT_PUBLIC_API_URL"] == ("http://localhost:8000", None)
@@ -458,7 +458,7 @@ def test_publishes_api_called_from_browser() -> None:
 @pytest.mark.parametrize("start", ["go run main.go", "air", "./mvnw spring-boot:run", 'sh -c "cargo run"'])
 def test_compiling_start_command_gets_more_time_and_resources(start: str) -> None:
     files = {"Dockerfile": f"FROM a\nEXPOSE 80\nCMD {start}\n"}
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert web.health
     assert (web.resources.cpu_millis, web.resources.memory_bytes) == (1000, 1024 * MIB)
     assert web.health.start_period_s == 600
@@ -479,10 +479,10 @@ def test_compiling_start_command_gets_more_time_and_resources(start: str) -> Non
 )
 def test_memory_scales_with_worker_processes(start: str, mib: int) -> None:
     files = {"Dockerfile": f"FROM a\nCOPY . .\nEXPOSE 80\nCMD {start}\n", "requirements.txt": "fastapi", "app.py": ""}
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert web.resources.memory_bytes == mib * MIB
     files["compose.yaml"] = "services: {web: {build: ., ports: ['80:80'], mem_limit: 300m}}"
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert web.resources.memory_bytes == 300 * MIB
 
 
@@ -491,7 +491,7 @@ def test_public_tool_does_not_replace_localhost_entry_point() -> None:
         "services:\n  web:\n    build: .\n    ports: ['127.0.0.1:8080:80']\n"
         "  mail:\n    image: axllent/mailpit\n    ports: ['8025:8025']\n"
     )
-    analysis = analyze(MemoryTree({"compose.yaml": compose, "Dockerfile": "FROM a\n"}))
+    analysis = analyze(InMemorySourceTree({"compose.yaml": compose, "Dockerfile": "FROM a\n"}))
     assert {c.name: c.port.publish for c in analysis.components if c.port} == {"web": "prefer", "mail": "prefer"}
 
 
@@ -503,7 +503,7 @@ def test_the_root_of_a_workspace_only_starts_its_members() -> None:
         for name in ("a", "b")
         for file, text in (("package.json", start), ("index.js", ""))
     }
-    assert names(analyze(MemoryTree(files))) == ["a", "b"]
+    assert names(analyze(InMemorySourceTree(files))) == ["a", "b"]
 
 
 def test_awaited_component_is_a_job_without_port_or_health_check() -> None:

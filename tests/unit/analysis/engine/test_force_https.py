@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 RAILS = {"Gemfile": 'gem "rails"\n', "config.ru": "run Rails.application\n", "config/application.rb": ""}
@@ -12,7 +12,9 @@ IMAGE = {"Dockerfile": 'FROM ruby:3.4-slim\nWORKDIR /rails\nCOPY . .\nEXPOSE 80\
 
 def analyze_rails(settings: str, more: dict[str, str]) -> Component:
     text = f"Rails.application.configure do\n  {settings}\nend\n"
-    (component,) = analyze(MemoryTree({**RAILS, **more, "config/environments/production.rb": text})).components
+    (component,) = analyze(
+        InMemorySourceTree({**RAILS, **more, "config/environments/production.rb": text})
+    ).components
     return component
 
 
@@ -42,7 +44,7 @@ EXPRESS = "const app = require('express')()\napp.listen(3000)\n"
 )
 def test_warns_about_express_redirect(code: str, warned: bool) -> None:
     files = {"package.json": '{"dependencies": {"express": "4"}, "scripts": {"start": "node a.js"}}'}
-    warnings = analyze(MemoryTree({**files, "a.js": f"{EXPRESS}app.use((req, res) => {code})\n"})).warnings
+    warnings = analyze(InMemorySourceTree({**files, "a.js": f"{EXPRESS}app.use((req, res) => {code})\n"})).warnings
     assert ("https-redirect" in {warning.code for warning in warnings}) is warned
 
 
@@ -50,5 +52,7 @@ def test_warns_about_express_redirect(code: str, warned: bool) -> None:
 def test_warns_about_django_redirect(value: str, warned: bool) -> None:
     start = "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')"
     files = {"requirements.txt": "django\n", "manage.py": start, "shop/wsgi.py": "application = 1"}
-    found = analyze(MemoryTree({**files, "shop/settings.py": f"if LIVE:\n    SECURE_SSL_REDIRECT = {value}\n"}))
+    found = analyze(
+        InMemorySourceTree({**files, "shop/settings.py": f"if LIVE:\n    SECURE_SSL_REDIRECT = {value}\n"})
+    )
     assert ("https-redirect" in {warning.code for warning in found.warnings}) is warned

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 
 SERVER = {
@@ -23,7 +23,7 @@ def dockerfile_of(files: dict[str, str], name: str = "client") -> str:
 
 
 def analyze_with_server(files: dict[str, str]) -> Analysis:
-    return analyze(MemoryTree({**SERVER, **files}))
+    return analyze(InMemorySourceTree({**SERVER, **files}))
 
 
 @pytest.mark.parametrize("port", [4321, 5050])

@@ -1,12 +1,12 @@
 """Git-ignored data directories of PHP applications survive a deployment."""
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 
 def analyze_php(files: dict[str, str]) -> tuple[Component, str]:
-    component = analyze(MemoryTree({"index.php": "<?php", **files})).components[0]
+    component = analyze(InMemorySourceTree({"index.php": "<?php", **files})).components[0]
     return component, (component.build and component.build.dockerfile_inline) or ""
 
 
@@ -43,5 +43,5 @@ def test_skips_framework_config_directory() -> None:
 def test_upload_directory_gets_only_one_volume() -> None:
     code = "<?php move_uploaded_file($a, 'uploads/' . $n); ?>"
     files = {"index.php": code, "uploads/.gitkeep": "", ".gitignore": "/uploads/\n"}
-    [web] = analyze(MemoryTree(files)).components
+    [web] = analyze(InMemorySourceTree(files)).components
     assert [volume.path for volume in web.volumes] == ["/app/uploads"]

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 NODE = '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4", "%s": "1"}}'
@@ -13,7 +13,7 @@ TABLE = "CREATE DATABASE shop;\nUSE shop;\nCREATE TABLE `goods` (id INT);\nINSER
 
 def dockerfile_and_database(files: dict[str, str]) -> tuple[str, Component]:
     """Return the project's generated Dockerfile and its database."""
-    components = analyze(MemoryTree(files)).components
+    components = analyze(InMemorySourceTree(files)).components
     dockerfile = next(c.build.dockerfile_inline or "" for c in components if c.build)
     return dockerfile, next(c for c in components if c.kind == "database")
 
@@ -102,7 +102,9 @@ def test_legacy_node_mysql_driver_gets_mariadb() -> None:
 
 
 def test_php_scripts_next_to_static_index_are_executed() -> None:
-    component = analyze(MemoryTree({"index.html": "", "send.php": "<?php mail('a', 'b', 'c');"})).components[0]
+    component = analyze(InMemorySourceTree({"index.html": "", "send.php": "<?php mail('a', 'b', 'c');"})).components[
+        0
+    ]
     assert (component.language, component.kind) == ("php", "web")
 
 
@@ -137,7 +139,7 @@ def test_adds_database_that_compose_expects_on_localhost() -> None:
     ).items()
     assert database.files
     elsewhere = {**files, ".env.example": "DB_HOST=db.example.org\nDB_USER=ann\n"}
-    assert [component.name for component in analyze(MemoryTree(elsewhere)).components] == ["app"]
+    assert [component.name for component in analyze(InMemorySourceTree(elsewhere)).components] == ["app"]
 
 
 def test_points_localhost_variables_at_declared_database() -> None:
@@ -147,6 +149,6 @@ def test_points_localhost_variables_at_declared_database() -> None:
         "      DATABASE_URL: mysql://root:secret@localhost:3307/shop\n      APP_HOST: localhost\n"
     )
     files = {"docker-compose.yml": compose, "Dockerfile": "FROM php:8.3-apache\nCOPY . .\n", "index.php": "<?php"}
-    components = analyze(MemoryTree({**files, ".env": "DB_HOST=localhost\n"})).components
+    components = analyze(InMemorySourceTree({**files, ".env": "DB_HOST=localhost\n"})).components
     values = env(next(component for component in components if component.name == "app"))
     assert values == {"DB_HOST": "db", "DATABASE_URL": "mysql://root:secret@db:3306/shop", "APP_HOST": "localhost"}

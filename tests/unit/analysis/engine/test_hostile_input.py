@@ -3,10 +3,10 @@
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from iarnet.analysis.ecosystems.catalog import ECOSYSTEMS
+from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.engine import analyze
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.json_output import analysis_to_json
-from iarnet.analysis.memory_tree import MemoryTree
 from iarnet.errors import IarnetError
 
 NAMES = ("iarnet.yaml", "compose.yaml", "Dockerfile", "api/Dockerfile", "Procfile", ".env", "package.json", "app.py")
@@ -66,7 +66,7 @@ FRAGMENTS += [
 def assert_result_or_error_message(files: dict[str, bytes]) -> None:
     message = ""
     try:
-        analysis_to_json(analyze(MemoryTree(files), ECOSYSTEMS))
+        analysis_to_json(analyze(InMemorySourceTree(files), ECOSYSTEMS))
     except IarnetError as error:
         message = error.message or "empty"
     assert message != "empty"

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 
 @pytest.mark.parametrize("directory", ["users", "users-service"])
@@ -14,7 +14,9 @@ def test_builds_image_named_after_component_and_directory(directory: str, image:
         f"{directory}/Dockerfile": "FROM busybox\nCMD httpd\n",
         f"{directory}/go.mod": "module x\n",
     }
-    users = next(component for component in analyze(MemoryTree(files)).components if component.name == "users")
+    users = next(
+        component for component in analyze(InMemorySourceTree(files)).components if component.name == "users"
+    )
     assert (users.build is not None) is built
 
 
@@ -26,7 +28,7 @@ def test_pulls_unbuildable_image_and_adds_nothing_else() -> None:
         "importer/Dockerfile": "FROM node\nCMD node index.js\n",
         "importer/package.json": "{}",
     }
-    (shop,) = analyze(MemoryTree(files)).components
+    (shop,) = analyze(InMemorySourceTree(files)).components
     assert (shop.name, shop.image) == ("shop", "me/shop:2")
 
 
@@ -37,7 +39,7 @@ def test_matches_image_by_repository_url(image: str) -> None:
         "docker/Dockerfile": "FROM golang\nCOPY backend /src\nCMD shop\n",
         "backend/go.mod": "module github.com/me/shop/backend\n",
     }
-    (web,) = analyze(MemoryTree(files)).components
+    (web,) = analyze(InMemorySourceTree(files)).components
     assert web.build
 
 
@@ -52,6 +54,6 @@ def test_uses_dockerfile_named_after_the_image() -> None:
     }
     for name in ("Dockerfile.server", "Dockerfile.server.production"):
         files[name] = "FROM node\nCOPY apps/server .\nCMD npm start\n"
-        [server] = analyze(MemoryTree(files)).components
+        [server] = analyze(InMemorySourceTree(files)).components
         assert server.build
         assert server.build.dockerfile == name

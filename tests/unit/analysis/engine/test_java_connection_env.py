@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 MAIN = "class App { public static void main(String[] a) {} }"
 SPRING = "org.springframework.boot:spring-boot-starter-web"
@@ -22,7 +22,7 @@ def java_env(*dependencies: str, code: str = "", **resources: str) -> dict[str, 
         "src/main/java/App.java": MAIN + code,
     }
     files |= {f"src/main/resources/{name.replace('_', '.')}": text for name, text in resources.items()}
-    program = next(one for one in analyze(MemoryTree(files)).components if one.language == "java")
+    program = next(one for one in analyze(InMemorySourceTree(files)).components if one.language == "java")
     return {variable.name: variable.value for variable in program.env}
 
 
@@ -131,7 +131,7 @@ def test_localhost_servers_bind_all_interfaces(name: str, text: str, line: int) 
     manifest = f"<project><dependencies>{dependency}</dependencies></project>"
     files = {"pom.xml": manifest, "src/main/java/App.java": MAIN, name: text}
     files["src/a/test/application.yml"] = "server:\n  address: localhost\n"
-    [component] = analyze(MemoryTree(files)).components
+    [component] = analyze(InMemorySourceTree(files)).components
     assert component.build
     assert f'"{line}s/127\\\\.0\\\\.0\\\\.1\\\\|localhost/0.0.0.0/", "./{name}"' in (
         component.build.dockerfile_inline or ""

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 MANIFEST = (
     '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4", "mongoose": "8", "jsonwebtoken": "9"}}'
@@ -17,7 +17,7 @@ require('express')().listen(4321)
 
 
 def test_detects_signing_key_and_connection_url() -> None:
-    analysis = analyze(MemoryTree({"package.json": MANIFEST, "a.js": CODE}))
+    analysis = analyze(InMemorySourceTree({"package.json": MANIFEST, "a.js": CODE}))
     api = next(c for c in analysis.components if c.build)
     env = {variable.name: (variable.value, variable.secret) for variable in api.env}
     assert env["PHRASE"] == ("{secret}", "keys/phrase")
@@ -28,7 +28,7 @@ def test_detects_signing_key_and_connection_url() -> None:
 def test_allows_all_hosts_where_supported() -> None:
     code = "const all = process.env.BOARD_ALLOWED_HOSTS === '*'; require('express')().listen(4321)"
     manifest = MANIFEST.replace("mongoose", "next-auth")
-    [found] = analyze(MemoryTree({"package.json": manifest, "a.js": code})).components
+    [found] = analyze(InMemorySourceTree({"package.json": manifest, "a.js": code})).components
     env = {variable.name: variable.value for variable in found.env}
     assert (env["BOARD_ALLOWED_HOSTS"], env["AUTH_TRUST_HOST"]) == ("*", "true")
 
@@ -37,7 +37,7 @@ def test_launcher_manifest_is_not_a_component() -> None:
     start = '{"scripts": {"start": "%s"}, "devDependencies": {"concurrently": "9"}}'
     program = {"api/package.json": MANIFEST, "api/a.js": CODE}
     for script in ("npm --prefix api start", "concurrently 'npm --prefix api start'", "cd api && npm start"):
-        analysis = analyze(MemoryTree({"package.json": start % script, **program}))
+        analysis = analyze(InMemorySourceTree({"package.json": start % script, **program}))
         assert [c.name for c in analysis.components if c.build] == ["api"], script
 
 
@@ -46,7 +46,7 @@ def test_detects_connection_url_in_deno() -> None:
         "import { MongoClient } from 'https://deno.land/x/mongo@v0.31.1/mod.ts'\nconst client = new MongoClient()\n"
         "await client.connect(Deno.env.get('PLACE')!)\nDeno.serve({ port: 8000 }, () => new Response('a'))\n"
     )
-    found = {component.name: component for component in analyze(MemoryTree({"main.ts": code})).components}
+    found = {component.name: component for component in analyze(InMemorySourceTree({"main.ts": code})).components}
     assert {v.name: v.value for v in found["api"].env}["PLACE"].startswith("mongodb://")
 
 
@@ -58,7 +58,7 @@ def test_replaces_guessable_key() -> None:
         "Dockerfile": "FROM node\nCMD node a.js",
         "compose.yaml": compose,
     }
-    api = next(c for c in analyze(MemoryTree(files)).components if c.build)
+    api = next(c for c in analyze(InMemorySourceTree(files)).components if c.build)
     env = {variable.name: (variable.value, variable.secret) for variable in api.env}
     assert env["PHRASE"] == ("{secret}", "keys/phrase")
     assert env["JWT_SECRET"] == ("a1b2c3", None)
@@ -67,7 +67,9 @@ def test_replaces_guessable_key() -> None:
 def mongo_envs(code: str) -> tuple[dict[str, str | None], dict[str, str | None]]:
     """Return the environments of a project with this code and of the database that is added for it."""
     files = {"package.json": MANIFEST, "a.js": f"{code}\nrequire('express')().listen(4321)\n"}
-    api, database = sorted(analyze(MemoryTree(files)).components, key=lambda component: component.build is None)
+    api, database = sorted(
+        analyze(InMemorySourceTree(files)).components, key=lambda component: component.build is None
+    )
     return {v.name: v.value for v in api.env}, {v.name: v.value for v in database.env}
 
 
@@ -113,7 +115,7 @@ def test_database_matches_url_assembled_from_parts() -> None:
 def test_warns_about_hardcoded_atlas_cluster() -> None:
     code = "mongoose.connect('mongodb+srv://me:secret@shop.ab1cd.mongodb.net/a')\nrequire('express')().listen(4321)\n"
     for text, warned in ((code, True), (f"// {code}", False), (f"{code}\nprocess.env.MONGO_URI", False)):
-        warnings = analyze(MemoryTree({"package.json": MANIFEST, "a.js": text})).warnings
+        warnings = analyze(InMemorySourceTree({"package.json": MANIFEST, "a.js": text})).warnings
         assert any("shop.ab1cd.mongodb.net" in w.message and "secret" not in w.message for w in warnings) == warned
 
 
@@ -126,7 +128,7 @@ def test_transactions_enable_replica_set() -> None:
         {"package.json": manifest, "prisma/schema.prisma": schema, "a.js": server},
         {"package.json": MANIFEST, "a.js": session},
     ):
-        found = {component.name: component for component in analyze(MemoryTree(files)).components}
+        found = {component.name: component for component in analyze(InMemorySourceTree(files)).components}
         assert found["mongo"].command == ("mongod", "--replSet", "rs0")
         assert "rs.initiate" in " ".join(found["mongo"].health.command)
         env = {v.name: v.value for name, c in found.items() if name != "mongo" for v in c.env}
@@ -140,7 +142,7 @@ def test_replica_set_requires_direct_connection_for_all_clients() -> None:
     for other, command in ((with_url, ("mongod", "--replSet", "rs0")), (parts, None)):
         files = {f"{name}/package.json": MANIFEST for name in ("one", "two")}
         files |= {"one/a.js": f"{with_url}session.startTransaction()\n", "two/a.js": other}
-        found = {component.name: component for component in analyze(MemoryTree(files)).components}
+        found = {component.name: component for component in analyze(InMemorySourceTree(files)).components}
         assert found["mongo"].command == command
         addresses = [v.value or "" for c in found.values() for v in c.env if v.name == "MONGO_URI"]
         assert addresses
@@ -152,7 +154,7 @@ def test_prisma_url_variable_can_have_any_name() -> None:
     manifest = MANIFEST.replace("mongoose", "@prisma/client")
     code = "require('express')().listen(4321)"
     files = {"package.json": manifest, "a.js": code, "prisma/schema.prisma": schema}
-    api = next(c for c in analyze(MemoryTree(files)).components if c.build)
+    api = next(c for c in analyze(InMemorySourceTree(files)).components if c.build)
     env = {variable.name: variable.value for variable in api.env}
     assert env["PLACE"] == env["DIRECT_URL"] == "postgresql://app:{secret}@postgres:5432/app"
 
@@ -160,9 +162,9 @@ def test_prisma_url_variable_can_have_any_name() -> None:
 def test_neon_driver_gets_no_local_database() -> None:
     code = "neon(process.env.DATABASE_URL!)\nrequire('express')().listen(4321)"
     manifest = MANIFEST.replace("mongoose", "@neondatabase/serverless")
-    analysis = analyze(MemoryTree({"package.json": manifest, "a.ts": code, "a.js": code}))
+    analysis = analyze(InMemorySourceTree({"package.json": manifest, "a.ts": code, "a.js": code}))
     [api] = analysis.components
     assert next(variable for variable in api.env if variable.name == "DATABASE_URL").required
     assert [warning.code for warning in analysis.warnings] == ["external-database"]
     both = manifest.replace('"express"', '"pg": "8", "express"')
-    assert len(analyze(MemoryTree({"package.json": both, "a.js": code})).components) == 2
+    assert len(analyze(InMemorySourceTree({"package.json": both, "a.js": code})).components) == 2

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 PACKAGE = '{"scripts": {"start": "node index.js"}, "dependencies": {"kafkajs": "2"}}'
 
@@ -22,7 +22,7 @@ def test_clients_get_a_reachable_broker_address(declared: str, advertised: str, 
         "orders/package.json": PACKAGE,
         "orders/index.js": "new Kafka({ brokers: process.env.KAFKA_BROKERS.split(',') })",
     }
-    found = {component.name: component for component in analyze(MemoryTree(files)).components}
+    found = {component.name: component for component in analyze(InMemorySourceTree(files)).components}
     values = {name: {v.name: v.value for v in component.env} for name, component in found.items()}
     assert values["broker"]["KAFKA_ADVERTISED_LISTENERS"] == advertised
     assert values["orders"]["KAFKA_BROKERS"] == address

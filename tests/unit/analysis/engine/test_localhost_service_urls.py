@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 
 PACKAGE = '{"scripts": {"start": "node index.js"}, "dependencies": {"express": "4"%s}}'
@@ -17,7 +17,7 @@ def analyze_shop(line: str, *, path: str = "orders/index.js", **more: str) -> An
     files["site/package.json"] = PACKAGE.replace("express", "next") % ""
     files |= {"site/pages/index.js": ""} | more
     files[path] = files.get(path, "") + line
-    return analyze(MemoryTree(files))
+    return analyze(InMemorySourceTree(files))
 
 
 def orders_dockerfile(analysis: Analysis) -> str:

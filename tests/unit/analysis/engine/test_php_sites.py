@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 SIBLINGS = {"php/db.php": "<?php $db = new mysqli('localhost', 'root', '', 'jobs');\n", "css/style.css": "a {}\n"}
 
@@ -16,7 +16,7 @@ SIBLINGS = {"php/db.php": "<?php $db = new mysqli('localhost', 'root', '', 'jobs
     ],
 )
 def test_document_root_follows_the_links(page: str, document_root: str, redirects: bool) -> None:
-    components = analyze(MemoryTree({**SIBLINGS, "main/index.php": page})).components
+    components = analyze(InMemorySourceTree({**SIBLINGS, "main/index.php": page})).components
     web = next(component for component in components if component.build)
     dockerfile = (web.build.dockerfile_inline if web.build else None) or ""
     assert [component.kind for component in components] == ["web", "database"]
@@ -27,12 +27,12 @@ def test_document_root_follows_the_links(page: str, document_root: str, redirect
 def test_warns_about_missing_include() -> None:
     page = "<?php require __DIR__ . '/config/login.php'; include 'parts/Head.php'; require 'vendor/autoload.php';"
     page += " if (file_exists('down.php')) { require 'down.php'; }"
-    [warning] = analyze(MemoryTree({"index.php": page, "other/Head.php": "<?php"})).warnings
+    [warning] = analyze(InMemorySourceTree({"index.php": page, "other/Head.php": "<?php"})).warnings
     assert (warning.code, warning.file, warning.line) == ("missing-file", "index.php", 1)
     assert "index.php includes config/login.php" in warning.message
 
 
 def test_ignores_commented_out_database() -> None:
     lines = ["dsn = 'sqlite:notes'", ";dsn = 'mysql:host=localhost;dbname=notes'", " * 'pgsql:host=localhost'"]
-    names = [c.name for c in analyze(MemoryTree({"index.php": "<?php\n" + "\n".join(lines)})).components]
+    names = [c.name for c in analyze(InMemorySourceTree({"index.php": "<?php\n" + "\n".join(lines)})).components]
     assert names == ["web"]

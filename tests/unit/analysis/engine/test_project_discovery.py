@@ -5,7 +5,7 @@ import json
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 WEB = '<Project Sdk="Microsoft.NET.Sdk.Web" />'
@@ -15,7 +15,7 @@ EXPRESS = '{"scripts": {"start": "node index.js"}, "dependencies": {"express": "
 
 
 def components_by_name(files: dict[str, str]) -> dict[str, Component]:
-    return {component.name: component for component in analyze(MemoryTree(files)).components}
+    return {component.name: component for component in analyze(InMemorySourceTree(files)).components}
 
 
 def roots(files: dict[str, str]) -> list[str]:
@@ -149,7 +149,7 @@ def test_skips_parameterized_dockerfile(dockerfile: str) -> None:
         "api/package.json": EXPRESS,
         "api/index.js": SERVER["index.js"],
     }
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     assert [component.root for component in analysis.components] == ["api"]
     assert "dockerfile-needs-arguments" in {warning.code for warning in analysis.warnings}
 
@@ -230,14 +230,14 @@ def test_start_command_selects_workspace_member() -> None:
 
 def test_skips_unbuildable_process() -> None:
     files = {"package.json": EXPRESS, **SERVER, "parts/live/Procfile": "web: run --it\n"}
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     assert [component.root for component in analysis.components] == ["."]
     assert "not-buildable" in {warning.code for warning in analysis.warnings}
 
 
 def test_drops_edges_of_skipped_example() -> None:
     files = {"package.json": EXPRESS, **SERVER, "examples/queue/Procfile": "release: migrate\nweb: serve\n"}
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     assert [component.root for component in analysis.components] == ["."]
     assert analysis.edges == ()
 
@@ -300,7 +300,7 @@ def test_uses_compose_file_in_deployment_directory() -> None:
     assert set(
         components_by_name({**files, "docker/compose.yaml": "services:\n  db:\n    image: postgres:15\n"})
     ) == {"api"}
-    broken = analyze(MemoryTree({**files, "docker/compose.yaml": BELOW.replace("..", "../..")}))
+    broken = analyze(InMemorySourceTree({**files, "docker/compose.yaml": BELOW.replace("..", "../..")}))
     assert [c.name for c in broken.components] == ["api"]
     assert "broken-manifest" in {warning.code for warning in broken.warnings}
     assert set(components_by_name({**files, "deploy/compose.yaml": BELOW})) == {"api"}, (
@@ -452,7 +452,7 @@ def test_skips_dockerfile_that_copies_missing_artifact(
 ) -> None:
     """Tutorials often build by hand and then run `docker build`."""
     dockerfile = {"Dockerfile": f'FROM base\n{copy}\nCMD ["run"]\n'}
-    analysis = analyze(MemoryTree({**program, **dockerfile, **declared}))
+    analysis = analyze(InMemorySourceTree({**program, **dockerfile, **declared}))
     [found] = analysis.components
     assert found.build
     assert found.build.dockerfile_inline
@@ -465,11 +465,11 @@ def test_skips_dockerfile_that_needs_unbuilt_assets() -> None:
     """The server reads the assets from a Git-ignored directory."""
     server = {"server.js": "serve(read('./site/index.html')).listen(3000)", ".gitignore": "node_modules\n/site\n"}
     text = "FROM node\nCOPY . .\nRUN npm ci\nCMD node server.js\n"
-    [found] = analyze(MemoryTree({**NODE, **server, "Dockerfile": text})).components
+    [found] = analyze(InMemorySourceTree({**NODE, **server, "Dockerfile": text})).components
     assert found.build
     assert found.build.dockerfile_inline
     for built in ({"Dockerfile": text.replace("ci", "ci && npm run build")}, {"Dockerfile": text, "site/a.css": ""}):
-        [found] = analyze(MemoryTree({**NODE, **server, **built})).components
+        [found] = analyze(InMemorySourceTree({**NODE, **server, **built})).components
         assert found.build
         assert found.build.dockerfile
 
@@ -493,7 +493,7 @@ def test_skips_dockerfile_that_needs_unbuilt_assets() -> None:
     ],
 )
 def test_any_other_dockerfile_is_used(files: dict[str, str]) -> None:
-    [found] = analyze(MemoryTree(files)).components
+    [found] = analyze(InMemorySourceTree(files)).components
     assert found.build
     assert found.build.dockerfile in files
 
@@ -614,7 +614,7 @@ def test_processes_of_one_image_share_its_volumes() -> None:
         "Dockerfile": "FROM node:22\nCOPY . /srv\nVOLUME /kept\nCMD node index.js\n",
         "Procfile": "web: node index.js\nworker: node index.js --work\n",
     }
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     owners = {
         component.name: [volume.owner_component for volume in component.volumes] for component in analysis.components
     }
@@ -665,6 +665,6 @@ def test_image_scripts_are_not_a_component() -> None:
 def test_ignores_empty_dockerfile() -> None:
     code = {"package.json": '{"scripts": {"start": "node a.js"}}', "a.js": "listen(3000)", "Dockerfile": ""}
     files = {f"api/{name}": text for name, text in code.items()}
-    [api] = analyze(MemoryTree({**files, "compose.yaml": "services: {}"})).components
+    [api] = analyze(InMemorySourceTree({**files, "compose.yaml": "services: {}"})).components
     assert api.build
     assert api.build.dockerfile_inline

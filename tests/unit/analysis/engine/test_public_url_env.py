@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 
 @pytest.mark.parametrize(
@@ -22,5 +22,5 @@ def test_sets_variable_that_defaults_to_own_localhost_url(read: str, expected: d
         "notes/settings.py": f"import os\nA = {read}\n",
         "notes/wsgi.py": "application = 1",
     }
-    web = analyze(MemoryTree(files)).components[0]
+    web = analyze(InMemorySourceTree(files)).components[0]
     assert {env.name: env.value for env in web.env if env.name.endswith(("URL", "ROOT")) and env.value} == expected

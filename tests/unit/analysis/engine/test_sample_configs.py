@@ -3,11 +3,11 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 
 def copy_steps(files: dict[str, str]) -> list[str]:
-    web = analyze(MemoryTree({"index.php": "<?php", **files})).components[0]
+    web = analyze(InMemorySourceTree({"index.php": "<?php", **files})).components[0]
     dockerfile = (web.build and web.build.dockerfile_inline) or ""
     return [line for line in dockerfile.splitlines() if line.startswith("RUN cp ")]
 

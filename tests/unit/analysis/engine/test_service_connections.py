@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from iarnet.analysis.memory_tree import MemoryTree
 def test_dialect_name_depends_on_library(library: str, driver: str, variable: str, dialect: str | None) -> None:
     manifest = f'{{"main": "index.js", "dependencies": {{"express": "4", "{library}": "1", "{driver}": "1"}}}}'
     code = f"connect(process.env.{variable}, process.env.DB_HOST); require('express')().listen(3000)"
-    api = analyze(MemoryTree({"package.json": manifest, "index.js": code})).components[0]
+    api = analyze(InMemorySourceTree({"package.json": manifest, "index.js": code})).components[0]
     assert {v.name: v.value for v in api.env}[variable] == dialect
 
 
@@ -31,5 +31,5 @@ def test_django_gets_backend_module() -> None:
         "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
         "shop/settings.py": settings,
     }
-    web = analyze(MemoryTree(django)).components[0]
+    web = analyze(InMemorySourceTree(django)).components[0]
     assert {v.name: v.value for v in web.env}["DB_ENGINE"] == "django.db.backends.postgresql"

@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 FLASK = {"requirements.txt": "flask\n", "web.py": "import flask\napp = flask.Flask('a')\n"}
@@ -16,7 +16,7 @@ DJANGO = {
 
 
 def components_by_name(files: dict[str, str]) -> dict[str, Component]:
-    return {component.name: component for component in analyze(MemoryTree(files)).components}
+    return {component.name: component for component in analyze(InMemorySourceTree(files)).components}
 
 
 def linked_paths(component: Component) -> list[str]:

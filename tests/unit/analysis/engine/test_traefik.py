@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import Component
 from iarnet.models.container import MAX_FILE_BYTES
@@ -17,7 +17,7 @@ DOCKER_PROVIDER = "{image: 'traefik:v3', command: [--providers.docker=true, --lo
 
 def analyze_compose(web: str, proxy: str = DOCKER_PROVIDER, more: dict[str, str] | None = None) -> Analysis:
     text = f"services:\n  proxy: {proxy}\n  web:\n    image: example/web\n    {web}\n"
-    return analyze(MemoryTree({"compose.yaml": text, **(more or {})}))
+    return analyze(InMemorySourceTree({"compose.yaml": text, **(more or {})}))
 
 
 def get_component(analysis: Analysis, name: str) -> Component:

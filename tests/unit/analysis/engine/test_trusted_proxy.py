@@ -1,7 +1,7 @@
 """Servers trust the gateway's `X-Forwarded-Proto` header."""
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 DJANGO = {
@@ -12,7 +12,7 @@ DJANGO = {
 
 
 def analyze_web(files: dict[str, str]) -> tuple[Component, str]:
-    component = analyze(MemoryTree(files)).components[0]
+    component = analyze(InMemorySourceTree(files)).components[0]
     return component, (component.build and component.build.dockerfile_inline) or ""
 
 

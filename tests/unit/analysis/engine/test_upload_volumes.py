@@ -3,7 +3,7 @@
 import pytest
 
 from iarnet.analysis.engine import analyze
-from iarnet.analysis.memory_tree import MemoryTree
+from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Component
 
 MANIFEST = '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4", "multer": "1"}}'
@@ -11,7 +11,7 @@ SERVER = "require('express')().listen(4321)\n"
 
 
 def analyze_project(files: dict[str, str]) -> tuple[Component, str]:
-    component = next(c for c in analyze(MemoryTree(files)).components if c.build)
+    component = next(c for c in analyze(InMemorySourceTree(files)).components if c.build)
     return component, (component.build and component.build.dockerfile_inline) or ""
 
 
@@ -103,7 +103,7 @@ def test_persists_rails_storage(database: str, dockerfile: str, expected: list[s
 
 def test_workers_share_the_volume() -> None:
     files = {**RAILS, "Procfile": "web: bundle exec puma\njobs: bundle exec sidekiq\nrelease: bin/rails db:migrate\n"}
-    analysis = analyze(MemoryTree(files))
+    analysis = analyze(InMemorySourceTree(files))
     found = {c.name: [(volume.path, volume.owner_component) for volume in c.volumes] for c in analysis.components}
     assert found == {"web": [("/app/storage", None)], "jobs": [("/app/storage", "web")], "release": []}
     assert ("jobs", "web", "volume") in [(edge.from_, edge.to, edge.type) for edge in analysis.edges]
@@ -114,5 +114,5 @@ def test_declared_mount_is_not_duplicated() -> None:
     code = "const multer = require('multer'); multer({dest: 'uploads/'}); express().listen(3000)"
     compose = "services: {web: {build: ., volumes: ['./uploads:/app/uploads']}}"
     manifest = '{"scripts": {"start": "node a.js"}, "dependencies": {"express": "4", "multer": "1"}}'
-    [web] = analyze(MemoryTree({"package.json": manifest, "a.js": code, "compose.yaml": compose})).components
+    [web] = analyze(InMemorySourceTree({"package.json": manifest, "a.js": code, "compose.yaml": compose})).components
     assert [volume.path for volume in web.volumes] == ["/app/uploads"]

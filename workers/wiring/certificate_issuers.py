@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=CertificateIssuer)
 
 
-class LazyIssuer(Generic[T]):
+class LazyCertificateIssuer(Generic[T]):
     """A certificate issuer that delegates to one created by `factory`, once and in a thread."""
 
     def __init__(self, factory: Callable[[], T]) -> None:
@@ -38,8 +38,8 @@ class CertificateIssuers:
     """The node's certificate issuers, by certificate kind."""
 
     def __init__(self, settings: Settings, secrets: SecretStore, clock: Clock) -> None:
-        self._internal = LazyIssuer(partial(_create_internal_ca, settings, secrets, clock))
-        acme = LazyIssuer(partial(_create_acme_issuer, settings, secrets, clock))
+        self._internal = LazyCertificateIssuer(partial(_create_internal_ca, settings, secrets, clock))
+        acme = LazyCertificateIssuer(partial(_create_acme_issuer, settings, secrets, clock))
         self.by_kind: dict[str, CertificateIssuer] = {"internal": self._internal, "acme": acme}
 
     async def get_ca_certificate(self) -> str:

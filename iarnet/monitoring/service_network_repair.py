@@ -11,7 +11,7 @@ from iarnet.store.base import TrafficRepository
 log = structlog.get_logger()
 
 
-class ServiceAddressRepairer:
+class ServiceNetworkRepairer:
     """Keeps the additional gateway addresses of one provider's services in place.
 
     Each such address has its own network without containers, which `docker system prune` removes as unused.

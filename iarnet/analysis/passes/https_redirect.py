@@ -7,11 +7,11 @@ address, such an application is unreachable. The redirect is disabled for Rails;
 import re
 from posixpath import dirname, join, normpath
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.declarations.dockerfile.stages import read_image_workdir
 from iarnet.analysis.directory_roles import is_auxiliary_dir
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 from iarnet.models.container import ContainerFile
 
 _RAILS_PRODUCTION_CONFIG = "config/environments/production.rb"

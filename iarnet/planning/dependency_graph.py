@@ -50,7 +50,7 @@ def dependency_closure(roots: Sequence[str], names: Iterable[str], edges: Sequen
     return found
 
 
-def connected_groups(names: Iterable[str], edges: Sequence[Edge]) -> list[set[str]]:
+def connected_component_groups(names: Iterable[str], edges: Sequence[Edge]) -> list[set[str]]:
     """Partition the components into connected groups, ignoring the direction of edges."""
     parent = {name: name for name in names}
 

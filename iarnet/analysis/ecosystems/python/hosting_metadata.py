@@ -27,7 +27,7 @@ class HuggingFaceSpace:
     python: str
 
 
-def read_space_config(files: RepoFiles, root: str) -> HuggingFaceSpace | None:
+def read_huggingface_space_config(files: RepoFiles, root: str) -> HuggingFaceSpace | None:
     """Return the Space that the front matter of `README.md` describes, or None."""
     front_matter = _FRONT_MATTER.match((files.text(join_path(root, "README.md")) or "")[:10_000])
     fields = dict(_FIELD.findall(front_matter[1])) if front_matter else {}

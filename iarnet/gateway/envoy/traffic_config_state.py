@@ -8,7 +8,7 @@ from typing import NamedTuple, TypeVar
 
 import structlog
 
-from iarnet.gateway.envoy.domains import DomainSync
+from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 from iarnet.store.base import TrafficRepository
@@ -52,10 +52,10 @@ class AppTrafficConfig(NamedTuple):
 EMPTY_TRAFFIC_CONFIG = AppTrafficConfig((), (), ())
 
 
-class GatewaySyncState:
+class TrafficConfigState:
     """Reads app configurations from the store and tracks the ones that have been applied to Envoy."""
 
-    def __init__(self, store: TrafficRepository, provider_id: str, domains: DomainSync) -> None:
+    def __init__(self, store: TrafficRepository, provider_id: str, domains: IngressDomainSync) -> None:
         self._store = store
         self._provider_id = provider_id
         self._domains = domains

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from iarnet.errors import NotFound
 
 
-class MemoryTree:
+class InMemorySourceTree:
     """A source tree backed by a mapping of paths to contents. `hash` covers both."""
 
     def __init__(self, files: Mapping[str, bytes | str]) -> None:
@@ -32,7 +32,7 @@ class MemoryTree:
         """Return the full contents of each file."""
         return [self._files[path] for path in paths]
 
-    def subtree(self, path: str) -> "MemoryTree":
+    def subtree(self, path: str) -> "InMemorySourceTree":
         """Return the tree rooted at the directory `path`.
 
         Raises:
@@ -42,7 +42,7 @@ class MemoryTree:
         inside = {name[len(prefix) :]: content for name, content in self._files.items() if name.startswith(prefix)}
         if not inside:
             raise NotFound(f"Directory {path!r} does not exist in the source tree.", where=path)
-        return MemoryTree(inside)
+        return InMemorySourceTree(inside)
 
 
 def _hash(files: Mapping[str, bytes]) -> str:

@@ -13,7 +13,7 @@ from iarnet.gateway.envoy.xds.server import AdsServer
 log = structlog.get_logger()
 
 
-class IngressRejections:
+class IngressRejectionReporter:
     """Reports the ingress ports and domains that Envoy rejected.
 
     `excluded_domains` maps each domain that was removed from the shared HTTP route configuration to the reason.

@@ -4,7 +4,7 @@ Languages whose projects often have a `package.json` for front-end assets come b
 the end, because an HTML file next to a service's code belongs to that service.
 """
 
-from iarnet.analysis.base import Ecosystem
+from iarnet.analysis.base import EcosystemDetector
 from iarnet.analysis.ecosystems.c_cpp import CDetector
 from iarnet.analysis.ecosystems.deno import DenoDetector
 from iarnet.analysis.ecosystems.dotnet import DotnetDetector
@@ -20,7 +20,7 @@ from iarnet.analysis.ecosystems.shell_script import ShellScriptDetector
 from iarnet.analysis.ecosystems.static_site import StaticSiteDetector
 from iarnet.analysis.ecosystems.toolchains import ToolchainDetector
 
-ECOSYSTEMS: tuple[Ecosystem, ...] = (
+ECOSYSTEMS: tuple[EcosystemDetector, ...] = (
     PythonDetector(),
     PhpDetector(),
     RubyDetector(),

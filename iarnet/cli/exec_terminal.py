@@ -13,9 +13,9 @@ from contextlib import contextmanager, nullcontext, suppress
 from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection
 
-from iarnet.cli.client import error_from_problem
+from iarnet.cli.client import error_from_problem_details
 from iarnet.errors import NodeUnreachable
-from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_frame
+from iarnet.runtime.exec_protocol import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, encode_exec_frame
 
 _READ_SIZE = 1 << 16
 
@@ -49,14 +49,14 @@ def _relay_output(connection: ClientConnection) -> int:
 def _exit_code(status: bytes) -> int:
     body = json.loads(status)
     if "exit_code" not in body:
-        raise error_from_problem(body)
+        raise error_from_problem_details(body)
     return int(body["exit_code"])
 
 
 def _relay_input(connection: ClientConnection) -> None:
     with suppress(ConnectionClosed):
         while data := os.read(sys.stdin.fileno(), _READ_SIZE):
-            connection.send(encode_frame(STDIN, data))
+            connection.send(encode_exec_frame(STDIN, data))
         connection.send(bytes((CLOSE, STDIN)))
 
 
@@ -86,4 +86,4 @@ def _raw_mode(connection: ClientConnection) -> Iterator[None]:
 def _send_size(connection: ClientConnection) -> None:
     size = os.get_terminal_size(sys.stdin.fileno())
     with suppress(ConnectionClosed):
-        connection.send(encode_frame(RESIZE, json.dumps({"Width": size.columns, "Height": size.lines}).encode()))
+        connection.send(encode_exec_frame(RESIZE, json.dumps({"Width": size.columns, "Height": size.lines}).encode()))

@@ -3,9 +3,9 @@
 import ast
 import re
 
-from iarnet.analysis.ecosystems.code_facts import HEALTH_PATH, CodeFacts, PortProtocol, SocketListener
-from iarnet.analysis.ecosystems.python.env_vars import format_literal, parse_env_read
+from iarnet.analysis.ecosystems.python.env_vars import format_literal, parse_env_var_access
 from iarnet.analysis.ecosystems.python.module_parser import PythonModule, get_keyword_argument, get_string_literal
+from iarnet.analysis.ecosystems.scan_results import HEALTH_PATH, PortProtocol, SocketListener, SourceScanResult
 
 _HTML = re.compile(
     r"render_template|Jinja2Templates|StaticFiles|HTMLResponse|text/html|send_from_directory|<html|<!doctype",
@@ -37,7 +37,7 @@ _RUN_DEFAULTS = {"flask": (5000, "127.0.0.1"), "quart": (5000, "127.0.0.1"), "sa
 
 
 def scan_listeners_and_routes(
-    module: PythonModule, facts: CodeFacts, framework_of: dict[str, str], *, prefixed: bool
+    module: PythonModule, facts: SourceScanResult, framework_of: dict[str, str], *, prefixed: bool
 ) -> None:
     """Add the module's listeners, named ports and health routes to `facts`.
 
@@ -68,7 +68,7 @@ def _resolve_port(module: PythonModule, node: ast.expr | None, depth: int = 4) -
         return None, None, None
     if isinstance(node, ast.Constant):
         return _valid_port(node.value), None, None
-    if read := parse_env_read(module, node):
+    if read := parse_env_var_access(module, node):
         return _resolve_port(module, read[1], depth - 1)[0], read[0], None
     if isinstance(node, ast.Call) and node.args:
         return _resolve_port(module, node.args[0], depth - 1)
@@ -192,7 +192,7 @@ def _is_called_on_app(call: ast.Call, framework_of: dict[str, str]) -> bool:
     return isinstance(receiver, ast.Name) and receiver.id in {"app", "application", *framework_of}
 
 
-def _scan_route(module: PythonModule, call: ast.Call, facts: CodeFacts) -> None:
+def _scan_route(module: PythonModule, call: ast.Call, facts: SourceScanResult) -> None:
     path = get_string_literal(call.args[0]) if call.args else None
     if path is None or not HEALTH_PATH.fullmatch(path):
         return
@@ -225,7 +225,7 @@ def has_prefixed_routers(modules: list[PythonModule]) -> bool:
     )
 
 
-def _scan_path_comparisons(module: PythonModule, facts: CodeFacts) -> None:
+def _scan_path_comparisons(module: PythonModule, facts: SourceScanResult) -> None:
     """Record routes such as `if self.path == "/health"` in an `http.server` handler."""
     for node in module.comparisons:
         if isinstance(node.left, ast.Attribute) and node.left.attr == "path":

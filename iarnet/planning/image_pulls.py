@@ -7,7 +7,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
 
 
-def add_pull_operations(
+def add_image_pull_operations(
     operations: Sequence[Operation], actual: Sequence[Instance], builders: Collection[str]
 ) -> tuple[Operation, ...]:
     """Add a `pull` operation for each image whose instances have to wait for something else anyway.

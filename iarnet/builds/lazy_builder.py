@@ -3,18 +3,18 @@
 from collections.abc import AsyncIterator, Callable
 
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.unavailable import UnavailableBuilder
+from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.sources.base import SourceTree
 
 
-class LazyBuilder:
+class LazyImageBuilder:
     """Rejects builds until `use_engine` is called. `create` returns the builder for an engine URL."""
 
     def __init__(self, create: Callable[[str], DockerBuilder]) -> None:
         self._create = create
-        self._builder: DockerBuilder | UnavailableBuilder = UnavailableBuilder()
+        self._builder: DockerBuilder | UnavailableImageBuilder = UnavailableImageBuilder()
 
     def use_engine(self, url: str) -> None:
         """Send all further calls to the engine at `url`."""

@@ -90,11 +90,11 @@ def container_config(
     return {key: value for key, value in body.items() if value is not None}
 
 
-def parse_instance(container: dict[str, Any], provider_id: str) -> Instance:
+def instance_from_container(container: dict[str, Any], provider_id: str) -> Instance:
     """Convert the `docker inspect` data of a managed container to an `Instance`."""
     container_labels = container["Config"]["Labels"]
     state = container["State"]
-    instance_state = parse_state(state["Status"])
+    instance_state = parse_container_state(state["Status"])
     ended = instance_state in ("exited", "removed")
     return Instance(
         **_identity(container_labels, provider_id),
@@ -111,7 +111,7 @@ def parse_instance(container: dict[str, Any], provider_id: str) -> Instance:
     )
 
 
-def parse_state(status: str) -> InstanceState:
+def parse_container_state(status: str) -> InstanceState:
     """Map a Docker container status to an instance state; an unknown status maps to `lost`."""
     return _STATES.get(status, "lost")
 

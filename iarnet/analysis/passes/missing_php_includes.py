@@ -3,8 +3,8 @@
 from itertools import islice
 from posixpath import basename
 
+from iarnet.analysis.app_draft import AppDraft
 from iarnet.analysis.base import GrepMatch, RepoFiles
-from iarnet.analysis.draft import AppDraft
 
 _PHP_INCLUDE = r"\b(?:include|require)(?:_once)?\b[\s(]{0,9}(?:__DIR__\s?\.\s?)?[\"']([^\"'$:]{2,200}\.php)[\"']"
 _EXISTENCE_CHECK = r"\b(?:file_exists|is_file|is_readable)\([^\"'\n]{0,60}[\"']([^\"'$:]{2,200}\.php)[\"']"
@@ -12,7 +12,7 @@ _EXISTENCE_CHECK = r"\b(?:file_exists|is_file|is_readable)\([^\"'\n]{0,60}[\"'](
 _MAX_WARNINGS = 5
 
 
-def warn_about_missing_files(files: RepoFiles, app: AppDraft) -> None:
+def warn_about_missing_php_includes(files: RepoFiles, app: AppDraft) -> None:
     """Warn about each included file that is missing, so the user can add it or use environment variables instead."""
     for draft in app.drafts:
         if draft.profile is None or draft.facts.get("language") != "php":

@@ -4,12 +4,12 @@ import re
 from posixpath import basename, dirname, join, normpath
 
 from iarnet.analysis import backing_services
+from iarnet.analysis.app_draft import ComponentDraft
 from iarnet.analysis.base import FieldEvidence, ProjectProfile, RepoFiles
 from iarnet.analysis.component_names import name_from_directory
 from iarnet.analysis.declarations.dockerfile.reader import infer_project_directory
-from iarnet.analysis.declarations.dockerfile.stages import read_base_image
+from iarnet.analysis.declarations.dockerfile.stages import read_base_image_and_env
 from iarnet.analysis.directory_roles import find_manifests, has_manifest, is_auxiliary_dir
-from iarnet.analysis.draft import ComponentDraft
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE, LANGUAGE_BY_ECOSYSTEM, split_command
 from iarnet.analysis.project_discovery import ProjectDetector
 from iarnet.models.component import BuildSpec
@@ -24,7 +24,7 @@ def find_source_root(files: RepoFiles, root: str, dockerfile: str) -> str:
     return directory if root == "." or several else root
 
 
-def detect_built_project(
+def detect_project_built_into_image(
     files: RepoFiles, detect_project: ProjectDetector, draft: ComponentDraft, start: str | None, *, allow_sole: bool
 ) -> ProjectProfile | None:
     """Return the profile of the project that is built from a component's root directory.
@@ -70,7 +70,7 @@ def _is_runnable(detect_project: ProjectDetector, directory: str) -> bool:
     return profile is not None and profile.runnable
 
 
-def detect_mounted_project(
+def detect_bind_mounted_project(
     files: RepoFiles, detect_project: ProjectDetector, draft: ComponentDraft, start: str | None
 ) -> ProjectProfile | None:
     """Return the profile of a project that is bind-mounted into a runtime-only image, and set the draft's root.
@@ -98,7 +98,7 @@ def _is_named_in_command(command_words: set[str], directory: str, profile: Proje
 def infer_language_from_image(files: RepoFiles, draft: ComponentDraft, build: BuildSpec, start: str | None) -> None:
     """Infer the language from the start command's tool or the base image when no project was detected."""
     path = build.dockerfile or ""
-    base, _ = read_base_image(files, path, build.target)
+    base, _ = read_base_image_and_env(files, path, build.target)
     tool = ECOSYSTEM_BY_EXECUTABLE.get(next(iter(split_command(start or "")), ""))
     image = backing_services.split_image_reference(base)[0].rpartition("/")[2]
     if found := LANGUAGE_BY_ECOSYSTEM.get(tool or "") or LANGUAGE_BY_ECOSYSTEM.get(

@@ -16,7 +16,7 @@ from iarnet.secrets.base import app_secret_prefix
 _SecretUser = TypeVar("_SecretUser", EnvVar, ContainerFile)
 
 
-def qualify_component(app: str, component: Component, edges: Sequence[Edge]) -> Component:
+def scope_component_to_app(app: str, component: Component, edges: Sequence[Edge]) -> Component:
     """Prefix a component's secret names with the application's, and make it a job if others await its completion.
 
     An analysis names secrets relative to the application (`db/password`); a revision uses full names.

@@ -14,7 +14,7 @@ SERVICE_ACCOUNT_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/toke
 """Kubernetes mounts this file into every pod that may call its API."""
 
 
-def detect_mode(
+def detect_node_mode(
     mode: Literal["", "standalone", "k8s"], environ: Mapping[str, str], *, service_account: bool
 ) -> NodeMode:
     """Return the configured mode, or `k8s` if both the cluster's address and a service account are present."""
@@ -23,7 +23,7 @@ def detect_mode(
     return "k8s" if environ.get("KUBERNETES_SERVICE_HOST") and service_account else "standalone"
 
 
-def resolve_mode(settings: Settings, environ: Mapping[str, str]) -> Settings:
+def resolve_node_mode(settings: Settings, environ: Mapping[str, str]) -> Settings:
     """Return the settings with `mode` filled in.
 
     Raises:
@@ -36,7 +36,7 @@ def resolve_mode(settings: Settings, environ: Mapping[str, str]) -> Settings:
             hint="Leave `mode` empty or set it to standalone, even in a cluster. Add Docker engines with "
             "`iarnet providers add`.",
         )
-    found = detect_mode(settings.mode, environ, service_account=SERVICE_ACCOUNT_TOKEN.exists())
+    found = detect_node_mode(settings.mode, environ, service_account=SERVICE_ACCOUNT_TOKEN.exists())
     return settings.model_copy(update={"mode": found})
 
 

@@ -1,7 +1,7 @@
 """Hints about environment variables that only the user can set: the initial admin account and the public URL."""
 
+from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import GrepMatch, RepoFiles
-from iarnet.analysis.draft import AppDraft, ComponentDraft
 
 _SOURCE_SUFFIXES = (
     ".go",

@@ -4,19 +4,19 @@ import io
 import posixpath
 import tarfile
 
-from iarnet.docker_engine.client import EngineClient
+from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.errors import ProviderRefused
 from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
-from iarnet.providers.docker.spec import volume_backed_directories
+from iarnet.providers.docker.container_spec import volume_backed_directories
 
 
-class FileCopier:
+class ContainerFileCopier:
     """Copies files into a container, keeping their content out of images and container configuration."""
 
-    def __init__(self, engine: EngineClient, secrets: SecretReader) -> None:
+    def __init__(self, engine: DockerEngineClient, secrets: SecretReader) -> None:
         self._engine = engine
         self._secrets = secrets
 

@@ -8,11 +8,11 @@ from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.declarations.kubernetes.container_fields import (
     flatten_for_evidence,
     parse_container_resources,
+    parse_kubernetes_probe,
     parse_positive_int,
-    parse_probe,
 )
 from iarnet.analysis.declarations.kubernetes.manifests import MAX_MANIFEST_CHARS, MAX_MANIFEST_DEPTH
-from iarnet.analysis.declarations.yaml_tree import YamlNode, get_node, parse_yaml_documents, scalar_text
+from iarnet.analysis.declarations.yaml_tree import YamlNode, get_yaml_node, parse_yaml_documents, yaml_scalar_text
 from iarnet.errors import InvalidComponent
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import Port
@@ -21,7 +21,7 @@ _MAX_CHARTS = 30
 _PORT_KEYS = (("containerPort",), ("service", "targetPort"), ("service", "internalPort"), ("service", "port"))
 
 
-def read_helm_charts(files: RepoFiles, warnings: list[AnalysisWarning]) -> list[DeclaredComponent]:
+def read_helm_values(files: RepoFiles, warnings: list[AnalysisWarning]) -> list[DeclaredComponent]:
     """Return the components that the charts' `values.yaml` files declare, and append problems to `warnings`.
 
     A top-level image is named after the chart, and a nested one after its key.
@@ -32,9 +32,9 @@ def read_helm_charts(files: RepoFiles, warnings: list[AnalysisWarning]) -> list[
         values = posixpath.join(directory, "values.yaml")
         try:
             chart, root = _document(files, path), _document(files, values)
-            chart_name = (scalar_text(get_node(chart, "name")) or posixpath.basename(directory)).removesuffix(
-                "-chart"
-            )
+            chart_name = (
+                yaml_scalar_text(get_yaml_node(chart, "name")) or posixpath.basename(directory)
+            ).removesuffix("-chart")
             children = root.value if root and isinstance(root.value, dict) else {}
             named = [(chart_name, root), *children.items()]
             template_port = _template_port(files, directory)
@@ -66,35 +66,37 @@ _CONTAINER_PORT = re.compile(r"\bcontainerPort:[ \t]{0,9}(\d{1,5})\b")
 
 
 def _read_component(name: str, node: YamlNode, template_port: FieldEvidence | None) -> DeclaredComponent | None:
-    image = get_node(node, "image")
+    image = get_yaml_node(node, "image")
     repository = (
-        scalar_text(get_node(image, "repository")) or scalar_text(get_node(image, "name")) or scalar_text(image)
+        yaml_scalar_text(get_yaml_node(image, "repository"))
+        or yaml_scalar_text(get_yaml_node(image, "name"))
+        or yaml_scalar_text(image)
     )
     if image is None or not repository or not isinstance(node.value, dict):
         return None
-    tag = scalar_text(get_node(image, "tag"))
+    tag = yaml_scalar_text(get_yaml_node(image, "tag"))
     declared = DeclaredComponent(to_component_name(name))
     facts = declared.facts
     facts["image"] = f"{repository}:{tag}" if tag else repository
     declared.evidence.append(FieldEvidence("component", facts["image"], image.path, image.line))
     candidates: list[tuple[str, YamlNode | None, object]] = []
-    port = next((found for keys in _PORT_KEYS if parse_positive_int(found := get_node(node, *keys))), None)
-    if template_port and not parse_positive_int(get_node(node, "containerPort")):
+    port = next((found for keys in _PORT_KEYS if parse_positive_int(found := get_yaml_node(node, *keys))), None)
+    if template_port and not parse_positive_int(get_yaml_node(node, "containerPort")):
         facts["ports"] = (Port(port=int(template_port.value)),)
         declared.evidence.append(template_port)
     else:
         candidates.append(("ports", port, (Port(port=parse_positive_int(port) or 1),)))
     candidates.append(
-        ("resources", get_node(node, "resources"), parse_container_resources(get_node(node, "resources")))
+        ("resources", get_yaml_node(node, "resources"), parse_container_resources(get_yaml_node(node, "resources")))
     )
-    count = get_node(node, "replicaCount") or get_node(node, "replicas")
+    count = get_yaml_node(node, "replicaCount") or get_yaml_node(node, "replicas")
     candidates.append(("replicas", count, parse_positive_int(count)))
-    probe = get_node(node, "readinessProbe") or get_node(node, "livenessProbe")
-    candidates.append(("health", probe, parse_probe(probe, node) if probe else None))
+    probe = get_yaml_node(node, "readinessProbe") or get_yaml_node(node, "livenessProbe")
+    candidates.append(("health", probe, parse_kubernetes_probe(probe, node) if probe else None))
     for fact, source, value in candidates:
         if source and value:
             facts[fact] = value
             declared.evidence.append(FieldEvidence(fact, flatten_for_evidence(source), source.path, source.line))
-    if scalar_text(get_node(node, "ingress", "enabled")) == "true":
+    if yaml_scalar_text(get_yaml_node(node, "ingress", "enabled")) == "true":
         facts["publish"] = "auto"
     return declared

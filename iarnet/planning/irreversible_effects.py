@@ -21,7 +21,7 @@ def find_irreversible_effects(
     )
 
 
-def find_stranded_instances(
+def find_unremovable_instances(
     actual: Sequence[Instance], unreachable: Collection[str]
 ) -> tuple[IrreversibleEffect, ...]:
     """Return an effect for each instance that cannot be removed now because its provider is unreachable."""

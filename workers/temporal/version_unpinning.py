@@ -30,7 +30,7 @@ _AUTO_UPGRADE = WorkflowExecutionOptions(versioning_override=VersioningOverride(
 log = structlog.get_logger()
 
 
-async def run_unpin_loop(client: Client) -> None:
+async def run_version_unpin_loop(client: Client) -> None:
     """Unpin orphaned runs once a minute, until cancelled."""
     while True:
         await asyncio.sleep(_CHECK_INTERVAL_S)

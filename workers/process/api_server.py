@@ -30,7 +30,7 @@ class _Server(uvicorn.Server):
 
 
 @asynccontextmanager
-async def run_http_server(settings: Settings, services: ApiContext) -> AsyncIterator[str]:
+async def run_api_server(settings: Settings, services: ApiContext) -> AsyncIterator[str]:
     """Serve the API for the duration of the block, and yield its base URL.
 
     Raises:

@@ -6,7 +6,7 @@ from typing import Any
 
 from iarnet.analysis.base import FieldEvidence, ProjectProfile
 from iarnet.analysis.component_names import make_unique_name, to_component_name
-from iarnet.analysis.dockerfiles.instructions import insert_before_user, runtime_uid
+from iarnet.analysis.dockerfiles.instructions import insert_before_user_instruction, runtime_uid
 from iarnet.analysis.service_catalog import BackingService
 from iarnet.models.analysis import AnalysisWarning, Evidence
 from iarnet.models.component import BuildSpec, Component, EnvVar, Volume
@@ -108,7 +108,7 @@ class ComponentDraft:
 
     def add_build_step(self, step: str) -> None:
         """Add an instruction to the generated Dockerfile at a point where it still runs as root."""
-        self.set_dockerfile(insert_before_user(self.generated_dockerfile, step))
+        self.set_dockerfile(insert_before_user_instruction(self.generated_dockerfile, step))
 
     @property
     def build(self) -> BuildSpec | None:

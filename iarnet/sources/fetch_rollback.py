@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import ClassVar
 
 
-class FetchQuarantine:
+class GitFetchRollback:
     """A context manager around a fetch into `REFS` that restores the repository if the fetch fails."""
 
     REFS: ClassVar[str] = "refs/iarnet-new"

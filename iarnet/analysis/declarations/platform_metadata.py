@@ -9,10 +9,10 @@ from collections.abc import Callable
 from typing import Any
 
 from iarnet.analysis import jsonc
-from iarnet.analysis.backing_services import get_service
-from iarnet.analysis.base import Declaration, DeclaredComponent, FieldEvidence, RepoFiles
+from iarnet.analysis.backing_services import get_backing_service
+from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
 from iarnet.analysis.component_names import to_component_name
-from iarnet.analysis.ecosystems.manifests import find_line
+from iarnet.analysis.ecosystems.manifests import find_line_number
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.component import EnvVar
 
@@ -32,15 +32,15 @@ _ADDONS = {
 }
 
 
-class MetadataFileReader:
+class PlatformMetadataReader:
     """Reads environment variables, add-ons and port hints from platform metadata files."""
 
     name = "hints"
     describes_whole_app = False
 
-    def read(self, files: RepoFiles) -> Declaration | None:
+    def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the hints and add-on services of all metadata files, or None if there are none."""
-        declaration = Declaration()
+        declaration = DeclarationResult()
         for path in files.find_by_name(_READERS, depth=_MAX_DEPTH):
             text = files.text(path) or ""
             try:
@@ -62,9 +62,11 @@ def _app_json(document: dict[str, Any], path: str, text: str) -> list[DeclaredCo
         plan = str(addon.get("plan", "") if isinstance(addon, dict) else addon)
         key = _ADDONS.get(plan.split(":")[0])
         if key:
-            field_evidence = FieldEvidence("component", plan, path, find_line(text, plan))
+            field_evidence = FieldEvidence("component", plan, path, find_line_number(text, plan))
             found.append(
-                DeclaredComponent(to_component_name(key), None, {"image": get_service(key).image}, [field_evidence])
+                DeclaredComponent(
+                    to_component_name(key), None, {"image": get_backing_service(key).image}, [field_evidence]
+                )
             )
     return found
 
@@ -96,18 +98,24 @@ def _devcontainer(document: dict[str, Any], path: str, text: str) -> list[Declar
     root = posixpath.dirname(directory) if posixpath.basename(directory) == ".devcontainer" else directory
     hint = DeclaredComponent("", root or ".", hint=True)
     for port in _list(document, "forwardPorts"):
-        hint.evidence.append(FieldEvidence("ports", f"forwarded: {port}", path, find_line(text, "forwardPorts"), 0.3))
+        hint.evidence.append(
+            FieldEvidence("ports", f"forwarded: {port}", path, find_line_number(text, "forwardPorts"), 0.3)
+        )
     command = document.get("postCreateCommand")
     if isinstance(command, str) and command:
         hint.evidence.append(
-            FieldEvidence("build", f"postCreateCommand: {command}", path, find_line(text, "postCreateCommand"), 0.3)
+            FieldEvidence(
+                "build", f"postCreateCommand: {command}", path, find_line_number(text, "postCreateCommand"), 0.3
+            )
         )
     return [hint] if hint.evidence else []
 
 
 def _env_hint(path: str, text: str, env: list[EnvVar]) -> DeclaredComponent:
     evidence = [
-        FieldEvidence(f"env.{variable.name}", variable.value or "", path, find_line(text, f'"{variable.name}"'))
+        FieldEvidence(
+            f"env.{variable.name}", variable.value or "", path, find_line_number(text, f'"{variable.name}"')
+        )
         for variable in env
     ]
     return DeclaredComponent("", posixpath.dirname(path) or ".", {"env": tuple(env)}, evidence, hint=True)

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from iarnet.models.component import BuildSpec
 
 
-def overlay_build(base_image: str, build: BuildSpec) -> BuildSpec:
+def create_file_overlay_build(base_image: str, build: BuildSpec) -> BuildSpec:
     """Return a build that only copies the overlay's files onto `base_image`."""
     copies = [f"COPY {json.dumps([_escape_glob(source), target])}" for source, target in build.overlay]
     return BuildSpec(

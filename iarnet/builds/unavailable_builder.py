@@ -9,7 +9,7 @@ from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.sources.base import SourceTree
 
 
-class UnavailableBuilder:
+class UnavailableImageBuilder:
     """Rejects every build. Applications that use only prebuilt images can still be deployed."""
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:

@@ -70,7 +70,7 @@ class HealthRoute:
 
 
 @dataclass
-class CodeFacts:
+class SourceScanResult:
     """Facts collected from the source code of one service.
 
     Attributes:
@@ -97,7 +97,7 @@ class CodeFacts:
         if _ENV_NAME.fullmatch(name) and not _RUNTIME_VARIABLES.fullmatch(name):
             self.env.append(EnvVarRead(name, file, line, required, default))
 
-    def merge(self, other: "CodeFacts") -> None:
+    def merge(self, other: "SourceScanResult") -> None:
         """Add all facts of `other`; existing named ports take precedence."""
         self.env += other.env
         self.listeners += other.listeners
@@ -108,9 +108,9 @@ class CodeFacts:
         self.inlined_env |= other.inlined_env
         self.is_consumer = self.is_consumer or other.is_consumer
 
-    def copy(self) -> "CodeFacts":
+    def copy(self) -> "SourceScanResult":
         """Return a copy that can be extended without changing a cached original."""
-        duplicate = CodeFacts()
+        duplicate = SourceScanResult()
         duplicate.merge(self)
         return duplicate
 
@@ -149,12 +149,12 @@ def collect_env_vars(
     return tuple(EnvVar(name=n, value=values.get(n), required=required[n]) for n in sorted(required))
 
 
-def resolve_listener_ports(facts: CodeFacts) -> None:
+def resolve_listener_ports(facts: SourceScanResult) -> None:
     """Fill in the port of each listener that refers to an identifier defined in another file."""
     facts.listeners = [_with_resolved_port(listener, facts) for listener in facts.listeners]
 
 
-def find_primary_listener(facts: CodeFacts, file: str | None = None) -> SocketListener | None:
+def find_primary_listener(facts: SourceScanResult, file: str | None = None) -> SocketListener | None:
     """Return the service's main listener, restricted to `file` if given.
 
     Listeners with a known port or port variable come first, then those in the shallowest file.
@@ -163,7 +163,7 @@ def find_primary_listener(facts: CodeFacts, file: str | None = None) -> SocketLi
     return min(candidates, key=_listener_rank, default=None)
 
 
-def build_health_check(facts: CodeFacts, port: int | None) -> HealthCheck | None:
+def build_health_check(facts: SourceScanResult, port: int | None) -> HealthCheck | None:
     """Return an HTTP health check for the best health route, or None if the code has none."""
     route = find_health_route(facts)
     if route is None:
@@ -171,7 +171,7 @@ def build_health_check(facts: CodeFacts, port: int | None) -> HealthCheck | None
     return HealthCheck(type="http", path=route.path, port=port)
 
 
-def find_health_route(facts: CodeFacts) -> HealthRoute | None:
+def find_health_route(facts: SourceScanResult) -> HealthRoute | None:
     """Return the route that best indicates readiness: health, then ready, live, ping and up."""
     return min(facts.health_routes, key=lambda r: _health_path_rank(r.path), default=None)
 
@@ -181,7 +181,7 @@ def make_ports(port: int | None, protocol: PortProtocol = "http") -> tuple[Port,
     return (Port(port=port, protocol=protocol),) if port else ()
 
 
-def _with_resolved_port(listener: SocketListener, facts: CodeFacts) -> SocketListener:
+def _with_resolved_port(listener: SocketListener, facts: SourceScanResult) -> SocketListener:
     if listener.port is not None or listener.port_symbol not in facts.named_ports:
         return listener
     port, env = facts.named_ports[listener.port_symbol]
