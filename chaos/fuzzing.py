@@ -17,7 +17,7 @@ with atheris.instrument_imports(include=["iarnet.analysis"], enable_loader_overr
     from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
     from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import IarnetError
-from tests.unit.analysis.ecosystems.test_catalog import PROJECTS
+from tests.unit.analysis.ecosystems.test_detector_registry import PROJECTS
 from tests.unit.analysis.ecosystems.test_generated_dockerfiles import BUILD_SAMPLES
 from tests.unit.analysis.engine.test_hostile_input import GOOD
 

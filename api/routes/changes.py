@@ -113,7 +113,7 @@ async def retry_app(
     validate_override_values(body.settings)
     await check_secrets_exist(context.secrets, body.secrets.values())
     previous = await _find_request_to_retry(context.store, app)
-    # With overrides there is always something to deploy, for example after `plan_app` failed and suggested one.
+    # With overrides there is always something to deploy, for example after `plan` failed and suggested one.
     has_overrides = bool(body.settings or body.secrets)
     if not has_overrides:
         _check_retryable(app, previous)

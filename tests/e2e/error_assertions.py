@@ -3,7 +3,8 @@
 import json
 from typing import Any
 
-from tests.e2e.harness import Done, NodeProcess
+from tests.e2e.command_line import CommandResult
+from tests.e2e.harness import NodeProcess
 
 
 def expect_cli_error(running: NodeProcess, *words: str, code: str, status: int) -> dict[str, Any]:
@@ -11,7 +12,7 @@ def expect_cli_error(running: NodeProcess, *words: str, code: str, status: int) 
     return parse_cli_error(running.cli("--json", *words), code, status)
 
 
-def parse_cli_error(done: Done, code: str, status: int) -> dict[str, Any]:
+def parse_cli_error(done: CommandResult, code: str, status: int) -> dict[str, Any]:
     error: dict[str, Any] = json.loads(done.err.strip().splitlines()[-1])["error"]
     assert (error["code"], done.code) == (code, status), error
     assert error["message"], error

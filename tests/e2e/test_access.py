@@ -85,6 +85,7 @@ def test_container_cannot_reach_node_ports(
     assert [f"{host}:{port}" for host in hosts for port in ports if answers(host, port)] == []
 
 
+@pytest.mark.slow
 def test_container_needs_token_when_node_listens_on_all_addresses(
     docker_url: str, tmp_path: Path, engine: docker.APIClient
 ) -> None:

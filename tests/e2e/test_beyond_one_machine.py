@@ -15,7 +15,7 @@ from tests.e2e.harness import until
 from tests.e2e.test_crash import SLOW, containers, is_running, release_instance, wait_for_deployment
 from tests.e2e.topology import Api, Topology, Worker, run_processes, run_topology
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from tests.e2e.harness import NodeProcess, run_node, until
 from tests.integration.gateway_harness import free_port
 from tests.integration.pebble_server import PebbleServer, run_pebble
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 HOST, LOST = "minted.example.org", "lost.example.org"
 
@@ -81,14 +81,14 @@ def minted(acme_node: AcmeNode, tmp_path_factory: pytest.TempPathFactory) -> Non
 
 
 async def test_failed_issuance_is_reported_and_isolated(acme_node: AcmeNode, minted: None) -> None:
-    await acme_node.pebble.lose(LOST)
+    await acme_node.pebble.break_dns(LOST)
     refused = acme_node.node.cli("domains", "add", LOST, "minted", "web", "--acme")
     assert refused.code != 0
     assert LOST in refused.err
     assert "The domain must resolve to this machine" in refused.err
     assert acme_node.domain(LOST)["state"] == "failed"
     assert acme_node.greeted()[0] == "ok"
-    await acme_node.pebble.find(LOST)
+    await acme_node.pebble.restore_dns(LOST)
     acme_node.node.temporal("workflow", "signal", "--workflow-id", f"certificate.{LOST}", "--name", "changed")
     until(lambda: acme_node.domain(LOST)["state"] == "ready", "it has a certificate when it is tried again")
     until(lambda: acme_node.answers(LOST), "a moment after that it is used")

@@ -93,6 +93,7 @@ def test_domain_keeps_serving_through_deployment_and_node_restart(running: NodeP
         stranger.get("named.localhost")
 
 
+@pytest.mark.slow
 def test_uploaded_certificate_is_validated_and_replaced_without_closing_connections(
     running: NodeProcess, repositories: Path
 ) -> None:
@@ -125,6 +126,7 @@ def test_uploaded_certificate_is_validated_and_replaced_without_closing_connecti
     assert "uploaded" in running.ok("domains", "filed").out
 
 
+@pytest.mark.slow
 def test_busy_ingress_port_is_reported_and_isolated(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "held", server(command=greeting("held")))
     running.ok("deploy", source.url, "--name", "held")

@@ -12,7 +12,7 @@ from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, example
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 @dataclass(frozen=True)

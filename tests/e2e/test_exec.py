@@ -83,4 +83,4 @@ def until_seen(terminal: int, end: bytes) -> bytes:
 
 def test_rejects_unknown_component(shop: NodeProcess, tmp_path: Path) -> None:
     refused = shop.cli("exec", "typed", "absent", "ls")
-    assert (refused.code, "no component 'absent'" in refused.err, "it has web" in refused.err) == (4, True, True)
+    assert (refused.code, "no component 'absent'" in refused.err, "components: web" in refused.err) == (4, True, True)

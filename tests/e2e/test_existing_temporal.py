@@ -26,7 +26,7 @@ from tests.e2e.threaded_relay import run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 from workers.temporal.client import connect_temporal
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 ATTRIBUTES = {"IarnetApp", "IarnetNode", "IarnetCause", "IarnetRevision"}
 

@@ -12,14 +12,15 @@ import pytest
 
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.busybox import SERVE, application, component, render_manifest, server, worker
+from tests.e2e.command_line import CommandResult
 from tests.e2e.engine import find_container
 from tests.e2e.error_assertions import expect_cli_error, expect_deploy_failure, parse_cli_error
-from tests.e2e.harness import Done, NodeProcess, run_node, until
+from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.leftovers import find_leaks
 from tests.e2e.repository import repository
 from tests.e2e.socket_proxy import proxy_docker_socket
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 SLOW = "sh -c 'while ! test -e /tmp/go; do sleep 0.1; done; exec httpd -f -p 8080 -h /tmp'"
 
@@ -92,7 +93,7 @@ def test_component_never_becomes_ready(running: NodeProcess, repositories: Path)
 def test_component_exits_at_startup(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "ends", server(command="sh -c 'echo no such luck; exit 3'"))
     error = expect_cli_error(running, "deploy", source.url, "--name", "ends", code="InstanceExited", status=1)
-    assert "exit code 3" in error["message"]
+    assert "exited with code 3" in error["message"]
     assert error["log"] == ["no such luck"]
     assert running.instances("ends") == {}
     assert find_leaks(running, "ends") == []
@@ -171,7 +172,7 @@ def test_docker_stops_in_the_middle(
             found: dict[str, object] = cut.api("GET", begun["follow"]).json()
             return found if found["status"] != "running" else {}
 
-        def retried() -> Done | None:
+        def retried() -> CommandResult | None:
             """The watch may already be migrating the application; the retry then has to wait."""
             done = cut.cli("--json", "retry", "cut")
             return done if done.code != 5 else None

@@ -357,6 +357,7 @@ def outcomes() -> dict[int, Exception | None]:
     return {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", [point for stage in STAGES for point in stage.points])
 def test_recovers_from_crash_at_fault_point(
     scenario: Scenario, outcomes: dict[int, Exception | None], point: str

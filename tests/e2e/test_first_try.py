@@ -48,6 +48,7 @@ def test_deploys_updates_stops_and_deletes_from_git_url(
     assert running.cli("status", app).code == 4
 
 
+@pytest.mark.slow
 def test_corrects_wrongly_detected_port(running: NodeProcess, repositories: Path) -> None:
     """The observed port is stored until the user overrides it."""
     app = f"elsewhere-{running.name}"

@@ -105,6 +105,7 @@ def test_a_new_revision_loses_no_request(running: NodeProcess, repositories: Pat
     assert set(users.answers) == {"one", "two"}
 
 
+@pytest.mark.slow
 def test_routes_survive_removal_of_their_backends(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -130,6 +131,7 @@ def test_routes_survive_removal_of_their_backends(
     assert derived["limits"]["requests"] == 7
 
 
+@pytest.mark.slow
 def test_traffic_between_components_loses_no_request(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -147,6 +149,7 @@ def test_traffic_between_components_loses_no_request(
     assert "failed" not in engine.logs(client_container).decode()
 
 
+@pytest.mark.slow
 def test_killed_replica_fails_only_requests_in_flight(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -165,6 +168,7 @@ def test_killed_replica_fails_only_requests_in_flight(
     assert max(users.failed, default=0.0) < gone, "only requests in flight failed"
 
 
+@pytest.mark.slow
 def test_traffic_survives_node_kill_and_envoy_is_restarted(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -194,6 +198,7 @@ def test_traffic_survives_node_kill_and_envoy_is_restarted(
         until(lambda: users.answers.get("two", 0) > 0, "the new Envoy receives updates")
 
 
+@pytest.mark.slow
 def test_status_and_metrics_show_traffic(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "seen", server(command=greeting("ok")))
     running.ok("deploy", source.url, "--name", "seen")

@@ -14,7 +14,7 @@ from tests.e2e.busybox import application, component, render_manifest, worker
 from tests.e2e.engine import find_container, list_engine_objects
 from tests.e2e.harness import NodeProcess, until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 CLIENT_LOOP = (
     "sh -c 'while true; do for at in {places}; do"

@@ -15,7 +15,7 @@ from tests.e2e.test_remote_provider import TlsEngine, list_providers, store_key
 from tests.e2e.threaded_relay import run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from tests.e2e.engine import find_container
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.test_gateway import greeting, published_port
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 SWITCH = "IARNET_GATEWAY__ENABLED"
 

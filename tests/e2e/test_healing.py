@@ -90,6 +90,7 @@ def test_recreates_removed_container(running: NodeProcess, repositories: Path, e
     assert httpx.get(running.address("gone")).text == "ok\n"
 
 
+@pytest.mark.slow
 def test_healing_does_not_deploy_newer_commit(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -103,6 +104,7 @@ def test_healing_does_not_deploy_newer_commit(
     assert httpx.get(running.address("older")).text == "ok\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["stopped", "failing"])
 def test_restarts_unresponsive_instance(
     running: NodeProcess, repositories: Path, engine: docker.APIClient, how: str
@@ -129,6 +131,7 @@ def test_restarts_unresponsive_instance(
     assert [line for line in journal if f'"{app}/web/' in line and "eject_unhealthy" in line], "the gateway found it"
 
 
+@pytest.mark.slow
 def test_crash_loop_degrades_application_and_recovers(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -156,6 +159,7 @@ def test_crash_loop_degrades_application_and_recovers(
     assert running.api("GET", "/api/v1/apps/loop").json()["status"] == "running"
 
 
+@pytest.mark.slow
 def test_pending_change_does_not_block_healing(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -176,6 +180,7 @@ def test_pending_change_does_not_block_healing(
     assert sorted(running.instances("waits")) == ["iarnet-waits-other-r1-0", "iarnet-waits-web-r1-0"]
 
 
+@pytest.mark.slow
 def test_heals_failures_that_happened_while_node_was_down(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -194,6 +199,7 @@ def test_heals_failures_that_happened_while_node_was_down(
     assert httpx.get(running.address("down")).text == "ok\n"
 
 
+@pytest.mark.slow
 def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     job = component("migrate", "sh -c 'echo done'", kind="job", health="none")
     deploy(running, repositories, "jobs", job, worker("after", needs="[migrate]"))
@@ -206,6 +212,7 @@ def test_completed_job_is_not_restarted(running: NodeProcess, repositories: Path
     assert running.api("GET", "/api/v1/apps/jobs").json()["status"] == "running"
 
 
+@pytest.mark.slow
 def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     """`docker system prune` removes exited containers."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
@@ -217,6 +224,7 @@ def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engin
     assert running.instances("pruned") == before
 
 
+@pytest.mark.slow
 def test_manual_restart_keeps_container(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     before = deploy(running, repositories, "cared", server(), worker("other"))
     web, other = started_at(engine, "iarnet-cared-web-r1-0"), started_at(engine, "iarnet-cared-other-r1-0")
@@ -232,6 +240,7 @@ def test_manual_restart_keeps_container(running: NodeProcess, repositories: Path
     assert running.cli("restart", "cared", "nothing").code == 4
 
 
+@pytest.mark.slow
 def test_restarts_replicas_one_at_a_time(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     deploy(running, repositories, "rows", server(replicas="3"))
     names = [f"iarnet-rows-web-r1-{replica}" for replica in range(3)]

@@ -34,6 +34,7 @@ def single_container(node: NodeProcess, app: str, component: str) -> str:
     return container
 
 
+@pytest.mark.slow
 def test_colliding_instance_names_are_rejected(running: NodeProcess, repositories: Path) -> None:
     """`web-api` of `x` and `api` of `x-web` are both `iarnet-x-web-api-r1-0`."""
     first, second = f"x{running.name}", f"x{running.name}-web"
@@ -48,6 +49,7 @@ def test_colliding_instance_names_are_rejected(running: NodeProcess, repositorie
     assert running.instances(first) == before
 
 
+@pytest.mark.slow
 def test_installations_on_one_engine_are_independent(
     running: NodeProcess, repositories: Path, tmp_path: Path, docker_url: str
 ) -> None:
@@ -72,6 +74,7 @@ def test_installations_on_one_engine_are_independent(
     }
 
 
+@pytest.mark.slow
 def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     ours, theirs = f"ours-{running.name}", f"theirs-{running.name}"
     running.ok("deploy", application(repositories / "a", server(publish="false"), worker("peer")).url, "--name", ours)
@@ -90,6 +93,7 @@ def test_one_app_does_not_reach_another(running: NodeProcess, repositories: Path
         assert any(code != 0 for code in exit_codes), host
 
 
+@pytest.mark.slow
 def test_only_user_can_grant_dangerous_capabilities(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -152,6 +156,7 @@ volumes:
     assert {"blocked", "no-effect", "capability-blocked"} <= codes
 
 
+@pytest.mark.slow
 def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories: Path) -> None:
     app = f"thief-{running.name}"
     image = f"docker.io/iarnet/other-{running.name}:0123456789abcdef"
@@ -164,9 +169,10 @@ def test_app_cannot_use_image_of_another_app(running: NodeProcess, repositories:
     source.write("Dockerfile", f"FROM {image}\n").commit()
     refused = running.cli("--json", "deploy", app)
     assert "BuildFailed" in refused.out + refused.err
-    assert "locally built images are private" in refused.out + refused.err
+    assert "is private to it" in refused.out + refused.err
 
 
+@pytest.mark.slow
 def test_repository_cannot_read_user_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -183,6 +189,7 @@ def test_repository_cannot_read_user_secrets(
     assert names == [f"{app}/github"], "generated secrets are deleted and the user's are kept"
 
 
+@pytest.mark.slow
 def test_deploys_older_commit_by_ref(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"back-{running.name}"
     source = application(repositories / "back", worker("web", "sleep 1001"))
@@ -195,6 +202,7 @@ def test_deploys_older_commit_by_ref(running: NodeProcess, repositories: Path, e
     assert engine.inspect_container(single_container(running, app, "web"))["Config"]["Cmd"] == ["sleep", "1001"]
 
 
+@pytest.mark.slow
 def test_changing_subdir_changes_components(running: NodeProcess, repositories: Path) -> None:
     app = f"folder-{running.name}"
     source = application(repositories / "folders", worker("root"))
@@ -206,6 +214,7 @@ def test_changing_subdir_changes_components(running: NodeProcess, repositories: 
         assert set(running.containers(app)) == {name}
 
 
+@pytest.mark.slow
 def test_data_and_its_password_survive_a_deletion_together(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -231,6 +240,7 @@ def sql(engine: docker.APIClient, container: str, statement: str) -> str:
     return run_in(engine, container, "sh", "-c", line)[1].strip()
 
 
+@pytest.mark.slow
 def test_deleting_failed_app_with_data_leaves_nothing(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -243,6 +253,7 @@ def test_deleting_failed_app_with_data_leaves_nothing(
     assert [name for name in running.ok("--json", "secrets", "ls").json["names"] if app in name] == []
 
 
+@pytest.mark.slow
 def test_volume_of_removed_component_is_deleted_with_app(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -257,6 +268,7 @@ def test_volume_of_removed_component_is_deleted_with_app(
     assert list_engine_objects(docker_url, app) == []
 
 
+@pytest.mark.slow
 def test_rollback_rebuilds_missing_image(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"pruned-{running.name}"
     yaml = "components:\n  web:\n    dockerfile: Dockerfile\n    kind: worker\n    health: none\n"

@@ -21,7 +21,7 @@ from tests.e2e.harness import NodeProcess, until
 from tests.e2e.protocols.image import HERE, build_image
 from tests.e2e.protocols.server import TICK_S
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 SERVERS = {
     "web": ("web", 8080, "http"),

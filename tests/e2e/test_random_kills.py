@@ -9,7 +9,7 @@ from chaos.disk_faults import full_disk_environment
 from chaos.runner import ChaosResult, run_chaos
 from chaos.scenarios import ENVIRONMENTS
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker, pytest.mark.timeout(600)]
 
 
 @pytest.mark.parametrize(("world", "kills", "apps"), [("memory", 40, 2), ("Docker", 10, 2)])

@@ -14,7 +14,7 @@ from tests.e2e.engine import find_container, list_engine_objects
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.socket_proxy import SocketProxy, proxy_docker_socket
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ from tests.e2e.engine import find_container
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.load import generate_load
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 GREET = "sh -c 'mkdir -p /tmp/p && echo {word} > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p'"
 BREAK = "sh -c 'sleep {late}; exit 3'"

@@ -13,8 +13,9 @@ import pytest
 
 from tests.contract.docker_engine import sweeping_client
 from tests.e2e.busybox import application, component, server, worker
+from tests.e2e.command_line import CommandResult
 from tests.e2e.engine import list_engine_objects
-from tests.e2e.harness import PROGRAMS, Done, NodeProcess, until
+from tests.e2e.harness import PROGRAMS, NodeProcess, until
 from tests.e2e.repository import repository
 from tests.e2e.threaded_relay import ThreadedRelay, run_relay
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls
@@ -43,7 +44,7 @@ class TlsEngine:
     def write(self, name: str, text: str) -> None:
         (self.directory / name).write_text(text)
 
-    def add(self, running: NodeProcess, name: str, *, prefix: str = "", secret: str = KEY) -> Done:
+    def add(self, running: NodeProcess, name: str, *, prefix: str = "", secret: str = KEY) -> CommandResult:
         files = (f"ca_cert=@{self.directory}/{prefix}ca.pem", f"client_cert=@{self.directory}/{prefix}cert.pem")
         values = [word for file in files for word in ("--config-value", file)]
         return running.cli("--json", "providers", "add", name, self.url, *values, "--secret", f"client_key={secret}")
@@ -78,6 +79,7 @@ def without_engine(directory: Path, docker_url: str, host: str) -> Iterator[Node
             made.cleanup()
 
 
+@pytest.mark.slow
 def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, box: TlsEngine) -> None:
     _, key = box.signed("wrong-", CertificateAuthority())
     store_secret(engineless, "keys/wrong", key)
@@ -98,6 +100,7 @@ def test_a_wrong_certificate_or_key_registers_nothing(engineless: NodeProcess, b
     engineless.ok("secrets", "rm", "keys/wrong", "--yes")
 
 
+@pytest.mark.slow
 def test_nothing_can_be_placed_before_there_is_a_provider(engineless: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "ashore", worker("one"))
     failed = engineless.cli("--json", "deploy", source.url, "--name", "ashore")
@@ -141,6 +144,7 @@ def test_application_life_cycle_on_remote_engine(
     assert parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))["code"] == "NotFound"
 
 
+@pytest.mark.slow
 def test_builds_need_a_local_engine(
     engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
@@ -156,6 +160,7 @@ def test_builds_need_a_local_engine(
     engineless.ok("providers", "rm", "builder", "--yes")
 
 
+@pytest.mark.slow
 def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
     with run_relay(docker_url) as wire:
         url = f"tcp://127.0.0.1:{wire.port}"
@@ -168,6 +173,7 @@ def test_unreachable_provider_can_be_removed(engineless: NodeProcess, repositori
     engineless.ok("delete", "ash", "--yes")
 
 
+@pytest.mark.slow
 def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositories: Path, docker_url: str) -> None:
     """Removed while unreachable and added again: nothing restarts and no job is rerun."""
     job = component("seed", "sh -c 'echo seeded'", kind="job", health="none")
@@ -189,6 +195,7 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
         engineless.ok("providers", "rm", "phoenix", "--yes")
 
 
+@pytest.mark.slow
 def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     engineless: NodeProcess, repositories: Path, docker_url: str, box: TlsEngine
 ) -> None:
@@ -209,6 +216,7 @@ def test_a_provider_whose_secret_is_gone_comes_back_with_it(
     assert list_engine_objects(docker_url, "kept") == []
 
 
+@pytest.mark.slow
 def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Path, docker_url: str) -> None:
     """No restart is needed to place and build on it, and nothing is placed on it once it is disabled."""
     socket_path = tmp_path / "docker.sock"
@@ -245,6 +253,7 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
         )
 
 
+@pytest.mark.slow
 def test_k8s_mode_is_rejected(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none")
     refusal = parse_error(never.cli("--json", "up", "--mode", "k8s"))
@@ -273,7 +282,7 @@ def list_providers(running: NodeProcess) -> dict[str, Any]:
     return {state["info"]["id"]: state for state in running.api("GET", "/api/v1/providers").json()["providers"]}
 
 
-def parse_error(done: Done) -> dict[str, Any]:
+def parse_error(done: CommandResult) -> dict[str, Any]:
     assert done.code not in (0, 2), done
     error: dict[str, Any] = json.loads(done.err.splitlines()[-1])["error"]
     assert error["hint"], error

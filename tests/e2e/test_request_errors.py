@@ -16,7 +16,7 @@ from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.leftovers import find_leaks
 from tests.e2e.repository import repository
 
-pytestmark = [pytest.mark.e2e, pytest.mark.docker]
+pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
 ALLOWED = {"IARNET_GIT__ALLOW_HTTP": "true", "IARNET_GIT__ALLOW_PRIVATE_HOSTS": "true"}
 

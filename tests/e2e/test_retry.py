@@ -67,6 +67,7 @@ def other_containers(running: NodeProcess, app: str) -> dict[str, set[str]]:
     return {component: ids for component, ids in running.containers(app).items() if component != "api"}
 
 
+@pytest.mark.slow
 def test_exited_component_is_explained_and_retry_resumes(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -74,7 +75,7 @@ def test_exited_component_is_explained_and_retry_resumes(
     failed = running.cli("deploy", source.url, "--name", "torn")
     assert failed.code != 0
     assert "api" in failed.err
-    assert "exit code 1" in failed.err
+    assert "exited with code 1" in failed.err
     assert "the ledger is torn" in failed.err
 
     assert describe_change(running, "torn")["workflowExecutionInfo"]["status"] == "WORKFLOW_EXECUTION_STATUS_FAILED"
@@ -170,6 +171,7 @@ def test_a_failed_second_revision_is_rolled_back_to_the_same_address(
     assert "stop" in refused.err
 
 
+@pytest.mark.slow
 def test_a_replaced_component_comes_back_when_a_later_one_fails(running: NodeProcess, repositories: Path) -> None:
     """`web` is replaced before `api` fails, so the rollback must restore it at the same address."""
     source = create_source(repositories / "undo", GOOD)
@@ -189,6 +191,7 @@ def test_a_replaced_component_comes_back_when_a_later_one_fails(running: NodePro
     assert running.api("GET", "/api/v1/apps/undo").json()["revision"] == 1
 
 
+@pytest.mark.slow
 def test_a_cancelled_first_deployment_leaves_nothing(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -209,6 +212,7 @@ def test_a_cancelled_first_deployment_leaves_nothing(
     assert set(running.containers("slow")) == {"data", "api", "web"}
 
 
+@pytest.mark.slow
 def test_cancelled_second_revision_restores_the_first(running: NodeProcess, repositories: Path) -> None:
     source = create_source(repositories / "second", GOOD)
     running.ok("deploy", source.url, "--name", "second", "--set", "api.env.MODE=first")
@@ -247,6 +251,7 @@ def _status(running: NodeProcess, workflow_id: str) -> str:
     return str(answer["workflowExecutionInfo"]["status"])
 
 
+@pytest.mark.slow
 def test_following_a_hint_does_not_deploy_other_changes(running: NodeProcess, repositories: Path) -> None:
     def version() -> str:
         return httpx.get(running.address("advice")).text.strip()

@@ -12,7 +12,8 @@ import pytest
 
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import render_manifest, worker
-from tests.e2e.harness import Done, NodeProcess, until
+from tests.e2e.command_line import CommandResult
+from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import Repository, repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -96,7 +97,7 @@ def collect_histories(node: NodeProcess, app: str) -> dict[str, bytes]:
     return {name: text(done) for name, done in told.items()}
 
 
-def text(done: Done) -> bytes:
+def text(done: CommandResult) -> bytes:
     assert done.code == 0, done.err
     return (done.out + done.err).encode()
 
@@ -130,6 +131,7 @@ def test_no_secret_is_anywhere_but_in_its_container(
     assert find_secrets(clear, values) == []
 
 
+@pytest.mark.slow
 def test_restarted_node_still_redacts_secrets(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
@@ -149,6 +151,7 @@ def test_restarted_node_still_redacts_secrets(
     assert find_secrets(files(running), values) == []
 
 
+@pytest.mark.slow
 def test_health_check_output_is_redacted(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
     app = f"sick-{running.name}"
     check = ["sh", "-c", "echo I know $MADE; test ! -e /tmp/sick"]

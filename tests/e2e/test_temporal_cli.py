@@ -11,8 +11,9 @@ import pytest
 from temporalio.client import Client
 
 from iarnet.errors import NotFound
+from tests.e2e.command_line import CommandResult
 from tests.e2e.engine import list_engine_objects
-from tests.e2e.harness import Done, NodeProcess, until
+from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import repository
 from tests.replay.incompatible import DeployApp
 from workers.payload_converter import DATA_CONVERTER
@@ -35,7 +36,7 @@ components:
 """
 
 
-def start(running: NodeProcess, kind: str, workflow_id: str, *words: str, verb: str = "start") -> Done:
+def start(running: NodeProcess, kind: str, workflow_id: str, *words: str, verb: str = "start") -> CommandResult:
     return running.temporal(
         "workflow", verb, "--type", kind, "--task-queue", "iarnet", "--workflow-id", workflow_id, *words
     )
@@ -149,6 +150,7 @@ def test_application_life_cycle(running: NodeProcess, repositories: Path, docker
     assert listed(running, 'IarnetApp="hand" AND IarnetRevision=1') == {"DeployApp change.hand"}
 
 
+@pytest.mark.slow
 def test_change_can_be_queried_cancelled_and_restarted(
     running: NodeProcess, repositories: Path, docker_url: str
 ) -> None:
@@ -175,6 +177,7 @@ def test_change_can_be_queried_cancelled_and_restarted(
     assert list_engine_objects(docker_url, "calm") == []
 
 
+@pytest.mark.slow
 def test_cancellation_is_honored_at_any_moment(running: NodeProcess, repositories: Path, docker_url: str) -> None:
     """Also between two steps, or while an uninterruptible step is finishing."""
     source = git(repositories / "sudden")
@@ -206,6 +209,7 @@ def _local_activity(event: dict[str, Any]) -> str:
     return str(json.loads(base64.b64decode(marker["payloads"][0]["data"]))["activity_type"]) if marker else ""
 
 
+@pytest.mark.slow
 def test_watches_can_be_queried(running: NodeProcess, repositories: Path) -> None:
     run(running, "DeployApp", "change.watched", {"app": "watched", "git": git(repositories / "watched")})
     assert query(running, "watch.watched", "state")["app"] == "watched"
@@ -238,6 +242,7 @@ REQUESTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", REQUESTS)
 def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, kind: str) -> None:
     right, value = REQUESTS[kind]
@@ -248,6 +253,7 @@ def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, k
     assert len(events(running, wrong)) <= 5, "in its first task"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [kind for kind in REQUESTS if "Watch" not in kind])
 def test_unknown_app_fails_with_not_found(running: NodeProcess, kind: str) -> None:
     workflow_id, value = REQUESTS[kind]
@@ -276,6 +282,7 @@ KINDS = ("DeployApp", "ImportApp", "HealthWatch")
 KNOWN = {("HealthWatch", "unknown-field")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "case"), [(k, c) for k in KINDS for c in BAD if (k, c) not in KNOWN])
 def test_wrong_input_fails_at_once(running: NodeProcess, kind: str, case: str) -> None:
     words, expected = BAD[case]
@@ -290,12 +297,14 @@ def test_wrong_input_fails_at_once(running: NodeProcess, kind: str, case: str) -
     assert "--input" in message, "it says what is right"
 
 
+@pytest.mark.slow
 def test_invalid_json_starts_nothing(running: NodeProcess) -> None:
     refused = start(running, "DeployApp", "change.nojson", "--input", '{"app":')
     assert refused.code != 0
     assert "JSON" in refused.err
 
 
+@pytest.mark.slow
 def test_a_payload_too_large_is_refused_at_once(running: NodeProcess, repositories: Path, tmp_path: Path) -> None:
     refused = start(running, "DeployApp", "change.large", *_sized(tmp_path, 2_500_000))
     assert refused.code != 0
@@ -315,6 +324,7 @@ def _sized(folder: Path, size: int, **more: Any) -> tuple[str, str]:
     return "--input-file", str(file)
 
 
+@pytest.mark.slow
 def test_summaries_and_details_describe_the_run(running: NodeProcess, repositories: Path) -> None:
     """The web UI shows these summaries, details and search attributes."""
     source = repository(repositories / "story", iarnet_DOT_yaml=APP)
@@ -343,6 +353,7 @@ def test_summaries_and_details_describe_the_run(running: NodeProcess, repositori
     assert replayed.json["same"] is True
 
 
+@pytest.mark.slow
 async def test_replay_detects_nondeterminism(running: NodeProcess, repositories: Path) -> None:
     source = repository(repositories / "other", iarnet_DOT_yaml=APP)
     running.ok("deploy", source.url, "--name", "other")

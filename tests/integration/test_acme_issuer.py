@@ -25,6 +25,8 @@ from tests.integration.gateway_harness import free_port
 from tests.integration.pebble_server import BLOCKED, ChallengeServer, PebbleServer, run_pebble
 from workers.node import utc_now
 
+pytestmark = pytest.mark.slow
+
 HOST = "shop.example.org"
 
 

@@ -11,7 +11,7 @@ from tests.contract.docker_engine import engine_url
 from tests.e2e.socket_proxy import proxy_docker_socket
 from tests.unit.activities.test_errors import interceptor, is_final
 
-pytestmark = pytest.mark.docker
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 
 class PingActivity(ActivityInboundInterceptor):

@@ -23,7 +23,7 @@ from tests.contract.engine_access import open_engine_access
 from tests.contract.provider_harness import DockerHarness, SingleImageSource, docker_harness, instance_spec
 from tests.integration.remote_engine import Relay
 
-pytestmark = pytest.mark.docker
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 LAYER_BYTES = 2 << 20
 LAYERS = 3

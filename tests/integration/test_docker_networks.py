@@ -40,7 +40,7 @@ from tests.contract.provider_harness import (
 from tests.integration.remote_engine import relay
 from tests.stores import new_store
 
-pytestmark = pytest.mark.docker
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 POOL = "10.210.0.0/16"
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)

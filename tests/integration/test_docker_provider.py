@@ -47,7 +47,7 @@ from tests.contract.provider_harness import (
 )
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls, relay, ssh_host
 
-pytestmark = pytest.mark.docker
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 TCP = HealthCheck(type="tcp", port=PORT, timeout_s=TIMEOUT_S)

@@ -12,6 +12,8 @@ from iarnet.gateway.envoy.config.resources import XdsResources, build_xds_resour
 from iarnet.models.traffic import Route, RouteBackend
 from tests.integration.gateway_harness import GIT, PROVIDER, WITHIN_S, GatewayHarness, http_get, run_gateway_harness
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:

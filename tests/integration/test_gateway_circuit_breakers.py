@@ -18,6 +18,8 @@ from tests.integration.gateway_harness import (
     run_gateway_harness,
 )
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def harness(tmp_path: Path) -> AsyncIterator[GatewayHarness]:

@@ -31,6 +31,8 @@ from tests.integration.gateway_harness import (
     run_gateway_harness,
 )
 
+pytestmark = pytest.mark.slow
+
 SHOP, OTHER = "shop.example.org", "www.example.org"
 SIGNER = Signer()
 UPGRADE = b"GET / HTTP/1.1\r\nhost: %s\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n"

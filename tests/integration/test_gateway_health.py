@@ -25,6 +25,8 @@ from tests.integration.gateway_harness import (
 )
 from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer
 
+pytestmark = pytest.mark.slow
+
 TCP = HealthCheck(type="tcp", interval_s=0.4, timeout_s=WITHIN_S, retries=2)
 
 

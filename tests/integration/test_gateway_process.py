@@ -17,6 +17,8 @@ from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from tests.integration.gateway_harness import ContinuousLoad, eventually, http_get, run_gateway_harness
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def paths(tmp_path: Path) -> AsyncIterator[EnvoyPaths]:

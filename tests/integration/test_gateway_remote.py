@@ -31,7 +31,7 @@ from tests.integration.remote_engine import CertificateAuthority, mutual_tls, re
 from tests.stores import new_store
 from workers.wiring.remote_gateways import DEFAULT_GATEWAY_IMAGE
 
-pytestmark = pytest.mark.docker
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 Transport = Callable[[str, Path], AbstractAsyncContextManager[GatewayContainer]]
 SLEEP = ("sleep", "1000000")

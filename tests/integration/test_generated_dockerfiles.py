@@ -24,7 +24,7 @@ from iarnet.builds.build_log import BuildLog
 from iarnet.builds.buildkit import run_build
 from tests.conftest import skip_missing
 
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.slow, pytest.mark.docker, pytest.mark.timeout(600)]
 
 HOST = os.environ.get("DOCKER_HOST", "unix:///var/run/docker.sock")
 DEADLINE_S = 60

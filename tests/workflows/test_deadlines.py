@@ -53,7 +53,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/providers/grpc_health.py", "probe_grpc"): "the RPC uses the health check's `timeout_s`",
     ("iarnet/providers/probe.py", "dial_tcp"): "the caller applies the health check's `timeout_s`",
     ("workers/process/quickstart.py", "_git"): "interactive, and Git works only on the local disk",
-    ("workers/process/quickstart.py", "_iarnet"): "interactive",
+    ("workers/process/quickstart.py", "_run_cli"): "interactive",
 }
 """Calls without a `timeout` argument, and where their timeout is set or why they need none."""
 

@@ -30,7 +30,7 @@ _CHANGING = ("deploying", "stopping", "deleting")
 
 
 def main(argv: list[str]) -> int:
-    """Run the `start_quickstart` or `stop_quickstart` command and return the exit status."""
+    """Run the `up` or `down` command and return the exit status."""
     match argv:
         case ["up", *repository]:
             return start_quickstart(repository[0] if repository else "")

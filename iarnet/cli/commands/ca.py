@@ -1,4 +1,4 @@
-"""The `print_ca_certificate` command."""
+"""The `ca` command."""
 
 import typer
 

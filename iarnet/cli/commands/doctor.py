@@ -1,4 +1,4 @@
-"""The `run_doctor` command."""
+"""The `doctor` command."""
 
 import typer
 

@@ -1,4 +1,4 @@
-"""The `show_events` command."""
+"""The `events` command."""
 
 from collections.abc import Iterator
 from typing import Annotated, Any

@@ -1,4 +1,4 @@
-"""The `show_logs` command."""
+"""The `logs` command."""
 
 from collections.abc import Iterator
 from typing import Annotated, Any

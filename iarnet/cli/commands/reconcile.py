@@ -1,4 +1,4 @@
-"""The `reconcile_providers` command."""
+"""The `reconcile` command."""
 
 from typing import Annotated, Any
 

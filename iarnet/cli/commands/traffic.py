@@ -1,4 +1,4 @@
-"""The `list_endpoints` and `routes` commands."""
+"""The `endpoints` and `routes` commands."""
 
 import re
 from typing import Annotated, Any

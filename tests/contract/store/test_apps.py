@@ -69,7 +69,7 @@ async def test_stale_epoch_cannot_update_app(store: SqlStore) -> None:
         store.apps.set_status("shop", "failed", old.epoch),
         store.apps.set_running("shop", 1, "a" * 40, old.epoch),
     ):
-        with pytest.raises(StaleEpoch, match=r"epoch 2; this change has epoch 1"):
+        with pytest.raises(StaleEpoch, match=r"Epoch 1 .* superseded by a newer change \(epoch 2\)"):
             await call
     await store.apps.set_running("shop", 1, "a" * 40, new.epoch)
     app = await store.apps.get("shop")

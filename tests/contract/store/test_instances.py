@@ -15,7 +15,7 @@ async def test_rejects_intent_with_stale_epoch(store: SqlStore) -> None:
     await store.deployments.begin(begin_input(git=GIT))
     await store.instances.record_intent(spec(epoch=1), "box")
     await store.deployments.begin(begin_input())
-    with pytest.raises(StaleEpoch, match=r"epoch 2; this change has epoch 1"):
+    with pytest.raises(StaleEpoch, match=r"Epoch 1 .* superseded by a newer change \(epoch 2\)"):
         await store.instances.record_intent(spec(epoch=1, image="old"), "box")
     assert await store.instances.get_spec(NAME) == spec(epoch=1)
     await store.instances.record_intent(spec(epoch=2), "box")

@@ -24,7 +24,7 @@ async def test_immediate_exit_without_health_check_fails(memory: MemoryHarness) 
     waiting = asyncio.create_task(wait_for_instance(memory.provider, spec, "healthy"))
     await asyncio.sleep(0)  # let it observe the running instance
     await memory.exit_instance(spec.name, 3)
-    with pytest.raises(InstanceExited, match="exit code 3"):
+    with pytest.raises(InstanceExited, match="exited with code 3"):
         await waiting
 
 
@@ -46,7 +46,7 @@ async def test_restarts_interrupted_instance_only_once(
         return starts[-1]
 
     monkeypatch.setattr(memory.provider, "deploy", deploy_and_kill)
-    with pytest.raises(InstanceExited, match="exit code 143"):
+    with pytest.raises(InstanceExited, match="exited with code 143"):
         await wait_for_instance(memory.provider, spec, "healthy", await deploy_and_kill(spec))
     assert len(starts) == 2
 

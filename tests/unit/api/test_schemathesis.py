@@ -112,6 +112,7 @@ async def _authority() -> str:
     return "-----BEGIN CERTIFICATE-----\n"
 
 
+@pytest.mark.slow
 @pytest.mark.search
 @pytest.mark.timeout(SEARCH_TIMEOUT_S)
 async def test_api_conforms_to_openapi_schema(address: str, tmp_path: Path) -> None:

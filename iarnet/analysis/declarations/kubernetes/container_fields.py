@@ -62,7 +62,7 @@ def parse_container_spec(
 
 
 def _parse_ports(node: YamlNode | None) -> tuple[Port, ...]:
-    """Parse a container's `_parse_ports` and drop duplicates."""
+    """Parse a container's `ports` and drop duplicates."""
     found: dict[int, Port] = {}
     for item in yaml_list_items(node):
         port_number = parse_positive_int(get_yaml_node(item, "containerPort"))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from tests.unit.analysis.ecosystems.detection import try_detect
-from tests.unit.analysis.ecosystems.test_catalog import PROJECTS
+from tests.unit.analysis.ecosystems.test_detector_registry import PROJECTS
 from tests.unit.analysis.ecosystems.test_generated_dockerfiles import BUILD_SAMPLES
 
 IGNORED_RULES = {
