@@ -13,7 +13,7 @@ NodeSelector = Callable[[str], Awaitable[str]]
 """Maps an application name to its controlling node. The empty name stands for no particular application."""
 
 
-def single_node_selector(node: str) -> NodeSelector:
+def standalone_node_selector(node: str) -> NodeSelector:
     """Return the selector for a node that does not share its store. It always picks that node."""
 
     async def select(app: str) -> str:

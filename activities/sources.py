@@ -8,7 +8,7 @@ from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.app import App
 from iarnet.models.source import GitSource
-from iarnet.models.workflow_io import ChangeRequest, ImportRequest, ImportResult
+from iarnet.models.workflow_io import ChangeRequest, ImportAppResult, ImportRequest
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, app_secret_prefix
 from iarnet.sources.base import SourceStore
@@ -28,7 +28,7 @@ class SourceActivities:
         self._clock = clock
 
     @activity.defn
-    async def import_source(self, request: ImportRequest) -> ImportResult:
+    async def import_source(self, request: ImportRequest) -> ImportAppResult:
         """Resolve the ref, fetch the commit if needed, and record it. Creates the application if necessary.
 
         The application's Git source is updated only after a successful fetch, so a mistyped ref is not saved.
@@ -49,7 +49,7 @@ class SourceActivities:
                 await apps.set_git(request.app, git)
             await self._store.revisions.save_source(source.model_copy(update={"fetched_at": self._clock()}))
             changed = before is None or before.app_tree != source.app_tree
-            return ImportResult(app=request.app, commit=source.commit, tree=source.tree, changed=changed)
+            return ImportAppResult(app=request.app, commit=source.commit, tree=source.tree, changed=changed)
 
     async def _discard(self, app: App) -> None:
         """Delete an application that was created only for this import, unless it has been used since."""

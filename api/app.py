@@ -32,11 +32,11 @@ from api.routes import (
     overrides,
     providers,
     reconciliation,
-    replay,
     repository_analysis,
     runs,
     secrets,
     traffic_routes,
+    workflow_replay,
 )
 from api.routes.compat import application, resource
 
@@ -89,7 +89,7 @@ ROUTERS = (
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router),
     *_GATEWAY_ROUTERS,
-    *(ca.router, providers.router, reconciliation.router, secrets.router, replay.router),
+    *(ca.router, providers.router, reconciliation.router, secrets.router, workflow_replay.router),
 )
 
 

@@ -23,7 +23,7 @@ from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
 from activities.instances import InstanceActivities
-from activities.node_selection import NodeSelectionActivities, multi_node_selector, single_node_selector
+from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
@@ -355,7 +355,9 @@ def _create_activities(
     )
     build_activities = BuildActivities(store, adapters.builder)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
-    node_selector = multi_node_selector(node, store, utc_now) if settings.shares_store else single_node_selector(node)
+    node_selector = (
+        multi_node_selector(node, store, utc_now) if settings.shares_store else standalone_node_selector(node)
+    )
     gateway = _create_composite_gateway(settings, adapters)
     record_activities = DeploymentRecordActivities(
         store, node_selector, "localhost", utc_now, notify_domain_removed, gateway

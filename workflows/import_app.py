@@ -5,7 +5,7 @@ from temporalio import workflow
 from activities.node_selection import NodeSelectionActivities
 from activities.options import LOCAL_ACTIVITY_OPTIONS, SOURCE_OPTIONS, node_task_queue
 from activities.sources import SourceActivities
-from iarnet.models.workflow_io import ImportRequest, ImportResult
+from iarnet.models.workflow_io import ImportAppResult, ImportRequest
 from workflows.runtime.activity_calls import execute_on_node
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
@@ -16,7 +16,7 @@ class ImportApp:
     """Workflow that resolves a Git ref to a commit, fetches the commit and records it."""
 
     @workflow.run
-    async def run(self, request: ImportRequest) -> ImportResult:
+    async def run(self, request: ImportRequest) -> ImportAppResult:
         """Import the source on the application's controlling node."""
         require_workflow_id(f"import.{request.app}.*")
         node = await workflow.execute_local_activity_method(

@@ -23,7 +23,6 @@ from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
 from iarnet.analysis.env_examples import fill_env_from_examples
 from iarnet.analysis.generated_secrets import generate_secret_keys
 from iarnet.analysis.kafka_listeners import rewrite_kafka_listeners
-from iarnet.analysis.passes.auth_token_defaults import set_auth_token_defaults
 from iarnet.analysis.passes.bind_address import bind_all_interfaces
 from iarnet.analysis.passes.browser_api_env import publish_browser_api_ports
 from iarnet.analysis.passes.case_insensitive_paths import symlink_case_mismatched_paths
@@ -49,6 +48,7 @@ from iarnet.analysis.passes.setup_env_warnings import warn_about_admin_and_url_e
 from iarnet.analysis.passes.spring_cloud import configure_spring_cloud_clients
 from iarnet.analysis.passes.sql_init_scripts import add_sql_init_scripts
 from iarnet.analysis.passes.sqlite_volumes import persist_sqlite_files
+from iarnet.analysis.passes.token_setting_defaults import set_auth_token_defaults
 from iarnet.analysis.passes.traefik import use_traefik_file_provider, write_traefik_routes
 from iarnet.analysis.passes.trusted_proxy import trust_forwarded_headers
 from iarnet.analysis.passes.upload_volumes import persist_upload_dirs

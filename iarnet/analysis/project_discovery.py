@@ -91,7 +91,7 @@ class ProjectDetector:
             profile = ecosystem.detect(self._files, root, start)
         except ValidationError as error:
             raise InvalidComponent(
-                f"{ecosystem.name} in {root!r}: {error.errors()[0]['msg']}",
+                f"The {ecosystem.name} project in {root!r} is invalid: {error.errors()[0]['msg']}",
                 where=root,
                 hint="Check the project files in that directory.",
             ) from error

@@ -83,7 +83,9 @@ class CliSession:
             return ""
         except OSError as error:
             hint = "Run as the user that started the node, or pass --server and --token."
-            raise Unauthorized(f"Can't read the file: {error.strerror}", where=str(file), hint=hint) from error
+            raise Unauthorized(
+                f"Cannot read the node's {file.name} file: {error.strerror}.", where=str(file), hint=hint
+            ) from error
 
 
 def get_session(ctx: typer.Context) -> CliSession:

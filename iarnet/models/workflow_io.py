@@ -19,7 +19,7 @@ class ImportRequest(WorkflowRequest):
     git: GitSource | None = None
 
 
-class ImportResult(Value):
+class ImportAppResult(Value):
     """Result of `ImportApp`: the imported commit, and whether it differs from the previous import."""
 
     app: AppName

@@ -24,13 +24,13 @@ from iarnet.models.base import AppName
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.observability.tracing import trace_methods
 from iarnet.secrets.base import SecretStore
-from iarnet.sources.archive import tar_stream
 from iarnet.sources.fetch_rollback import GitFetchRollback
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
 from iarnet.sources.git_errors import classify_local_git_error
 from iarnet.sources.git_objects import GitObjectReader, GitTree
 from iarnet.sources.refs import candidate_ref_names, find_commit
 from iarnet.sources.remote import GitRemote, GitRemoteConnector, GitUrlPolicy
+from iarnet.sources.reproducible_tar import tar_stream
 from iarnet.sources.submodules import parse_gitmodules, resolve_submodule_url
 from iarnet.sources.subprocess_runner import run_process
 from iarnet.sources.url import is_full_sha, validate_ref

@@ -42,8 +42,8 @@ from iarnet.models.workflow_io import (
     AnalyzeResult,
     ChangeRequest,
     ChangeResult,
+    ImportAppResult,
     ImportRequest,
-    ImportResult,
     ReplayReport,
     RestartRequest,
 )
@@ -72,12 +72,12 @@ class StubActivities:
     store: Store
 
     @activity.defn
-    async def import_source(self, request: ImportRequest) -> ImportResult:
+    async def import_source(self, request: ImportRequest) -> ImportAppResult:
         git = request.git or (await self.store.apps.get(request.app)).git
         await self.store.apps.set_git(request.app, git)
         source = SourceSnapshot(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=datetime.now(UTC))
         await self.store.revisions.save_source(source)
-        return ImportResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
+        return ImportAppResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:
@@ -99,7 +99,7 @@ ACTIVITY_OPTIONS: Any = {"start_to_close_timeout": timedelta(seconds=10)}
 @workflow.defn(name="ImportApp")
 class ImportApp:
     @workflow.run
-    async def run(self, request: ImportRequest) -> ImportResult:
+    async def run(self, request: ImportRequest) -> ImportAppResult:
         return await workflow.execute_activity_method(StubActivities.import_source, request, **ACTIVITY_OPTIONS)
 
 

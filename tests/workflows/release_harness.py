@@ -14,7 +14,7 @@ from activities.batch import BatchActivities
 from activities.builds import BuildActivities
 from activities.deployments import DeploymentRecordActivities
 from activities.instances import InstanceActivities
-from activities.node_selection import single_node_selector
+from activities.node_selection import standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
@@ -188,7 +188,7 @@ class ReleaseHarness:
         planning = PlanningActivities(store, providers, ports, resolver, NODE, NODE, clock)
         watches, monitors = self.watch_activities(), self._monitors
         records = DeploymentRecordActivities(
-            store, single_node_selector(NODE), "localhost", clock, _unexpected_domain_removal
+            store, standalone_node_selector(NODE), "localhost", clock, _unexpected_domain_removal
         )
         instances = InstanceActivities(
             store, providers, UnavailableImageBuilder(), NoopGateways(), monitors.expect_events

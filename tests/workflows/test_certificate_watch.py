@@ -15,7 +15,7 @@ from temporalio.worker import Worker
 
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.errors import ActivityFailureInterceptor
-from activities.node_selection import NodeSelectionActivities, single_node_selector
+from activities.node_selection import NodeSelectionActivities, standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE, node_task_queue
 from iarnet.certificates.base import IssuedCertificate, PublishChallenge
 from iarnet.certificates.internal_ca import InternalCA
@@ -73,7 +73,7 @@ class CertificateHarness:
         self.internal_ca = InternalCA(self.secrets, NODE, utc_now, [HOST])
         self.acme = FakeIssuer(self.sign)
         issuers = {"internal": self.internal_ca, "acme": self.acme}
-        self.node_selector = single_node_selector(NODE)
+        self.node_selector = standalone_node_selector(NODE)
         self.activities = CertificateActivities(store, self.secrets, self.gateway, issuers, utc_now)
 
     async def sign(self) -> IssuedCertificate:

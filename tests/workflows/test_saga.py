@@ -25,8 +25,8 @@ from iarnet.models.workflow_io import (
     AnalyzeResult,
     ChangeRequest,
     ChangeResult,
+    ImportAppResult,
     ImportRequest,
-    ImportResult,
 )
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
@@ -66,9 +66,9 @@ class FakeChangeActivities:
         return Deployment(id=f"{begin.app}.1", number=1, epoch=1, node=NODE, started_at=datetime.now(UTC), **fields)
 
     @activity.defn
-    async def import_source(self, request: ImportRequest) -> ImportResult:
+    async def import_source(self, request: ImportRequest) -> ImportAppResult:
         await self._do("import")
-        return ImportResult(app=request.app, commit="c", tree="t", changed=True)
+        return ImportAppResult(app=request.app, commit="c", tree="t", changed=True)
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:

@@ -8,7 +8,7 @@ from temporalio.worker import UnsandboxedWorkflowRunner, WorkflowInstance, Workf
 WATCH_WORKFLOW_TYPES = ("HealthWatch", "ProviderWatch", "CertificateWatch")
 
 
-class AutoUpgradeRunner(UnsandboxedWorkflowRunner):
+class AutoUpgradeWorkflowRunner(UnsandboxedWorkflowRunner):
     """Workflow runner that lets watches move to new worker versions.
 
     The workflows cannot declare this themselves, because the server rejects it from unversioned workers.

@@ -21,7 +21,7 @@ from temporalio.service import RPCError
 
 from iarnet.errors import PrerequisiteMissing
 from iarnet.runtime import fault_injection
-from iarnet.runtime.detached_process import find_process_by_argument, wait_for_process_exit
+from iarnet.runtime.process_lookup import find_process_by_argument, wait_for_process_exit
 
 # Keep in sync with `deploy/temporal/dynamicconfig.yaml`.
 DYNAMIC_CONFIG = (

@@ -21,7 +21,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from temporalio.worker import WorkerDeploymentConfig
 
 from workers.sandbox import create_workflow_runner
-from workers.temporal.auto_upgrade import AutoUpgradeRunner
+from workers.temporal.auto_upgrade import AutoUpgradeWorkflowRunner
 
 WORKER_DEPLOYMENT_NAME = "iarnet"
 
@@ -41,7 +41,7 @@ def workflow_worker_options(build_id: str) -> dict[str, Any]:
     config = WorkerDeploymentConfig(
         version=deployment_version, use_worker_versioning=True, default_versioning_behavior=VersioningBehavior.PINNED
     )
-    return {"workflow_runner": create_workflow_runner(AutoUpgradeRunner), "deployment_config": config}
+    return {"workflow_runner": create_workflow_runner(AutoUpgradeWorkflowRunner), "deployment_config": config}
 
 
 @cache

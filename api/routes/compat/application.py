@@ -24,7 +24,7 @@ from iarnet.errors import (
     PrerequisiteMissing,
 )
 from iarnet.models.base import AppName, ComponentName, Value
-from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportRequest, ImportResult
+from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportAppResult, ImportRequest
 
 router = APIRouter(prefix="/application/apps", tags=["compat"])
 
@@ -139,7 +139,7 @@ async def _run_analysis(app: str, context: ContextDep, starter: StarterDep, runs
     source = await context.store.revisions.get_source(app)
     if source is None:
         run = await starter.import_app(ImportRequest(app=app), state.git.ref)
-        commit = (await runs.result(run.workflow_id, run.run_id, ImportResult)).commit
+        commit = (await runs.result(run.workflow_id, run.run_id, ImportAppResult)).commit
     else:
         commit = source.commit
     run = await starter.analyze_app(AnalyzeRequest(app=app, commit=commit))

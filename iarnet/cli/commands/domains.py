@@ -124,7 +124,7 @@ def _read_pem(session: CliSession, path: Path | None, option: str) -> str | None
         return (session.cwd / path.expanduser()).read_text()
     except (OSError, UnicodeDecodeError) as error:
         raise InvalidInput(
-            f"Can't read {path}: {error}", where=option, hint="Specify a readable PEM file."
+            f"Cannot read {path}: {error}", where=option, hint="Specify a readable PEM file."
         ) from error
 
 

@@ -116,5 +116,5 @@ def _read_value(value: str, cwd: Path) -> str:
         return (cwd / value[1:]).read_text()
     except (OSError, UnicodeDecodeError) as error:
         raise InvalidInput(
-            f"Can't read the file: {error}", where=value[1:], hint="Specify a text file after the @."
+            f"Cannot read the file after the @: {error}", where=value[1:], hint="Specify a text file after the @."
         ) from error

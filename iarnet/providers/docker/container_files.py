@@ -10,7 +10,7 @@ from iarnet.models.component import EnvVar
 from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
-from iarnet.providers.docker.container_spec import volume_backed_directories
+from iarnet.providers.docker.container_spec import directories_needing_volumes
 
 
 class ContainerFileCopier:
@@ -27,7 +27,7 @@ class ContainerFileCopier:
             NotFound: A referenced secret doesn't exist.
             ProviderRefused: A file is in the root directory of a read-only file system.
         """
-        volume_backed = volume_backed_directories(spec)
+        volume_backed = directories_needing_volumes(spec)
         by_destination: dict[str, list[tuple[ContainerFile, bytes]]] = {}
         for file in spec.files:
             directory = posixpath.dirname(file.path)

@@ -148,7 +148,7 @@ def _host_config(
             }
             for v in spec.volumes
         ]
-        + [{"Type": "volume", "Target": directory} for directory in volume_backed_directories(spec)],
+        + [{"Type": "volume", "Target": directory} for directory in directories_needing_volumes(spec)],
         "CapDrop": ["ALL"],
         "CapAdd": list(spec.capabilities),
         "SecurityOpt": ["no-new-privileges"],
@@ -166,7 +166,7 @@ def _host_config(
     }
 
 
-def volume_backed_directories(spec: InstanceSpec) -> tuple[str, ...]:
+def directories_needing_volumes(spec: InstanceSpec) -> tuple[str, ...]:
     """Return the directories of the spec's files that need an anonymous volume.
 
     Files can't be copied into a read-only file system or a tmpfs before the container starts. The volume is

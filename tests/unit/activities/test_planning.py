@@ -11,7 +11,7 @@ from temporalio.testing import ActivityEnvironment
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
-from activities.node_selection import multi_node_selector, single_node_selector
+from activities.node_selection import multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
@@ -87,7 +87,7 @@ class PlanningHarness:
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
         self.records = DeploymentRecordActivities(
-            store, single_node_selector(OWNER), "localhost", clock, unexpected_domain_removal
+            store, standalone_node_selector(OWNER), "localhost", clock, unexpected_domain_removal
         )
         self.run = ActivityEnvironment().run
 
@@ -391,7 +391,7 @@ async def test_result_notes_gateway_bind_errors(harness: PlanningHarness) -> Non
     await harness.store.apps.create("shop", GitSource(url="https://example.org/shop.git"))
     records = DeploymentRecordActivities(
         harness.store,
-        single_node_selector(OWNER),
+        standalone_node_selector(OWNER),
         "localhost",
         clock,
         unexpected_domain_removal,

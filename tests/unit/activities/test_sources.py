@@ -12,7 +12,7 @@ from activities.sources import SourceActivities
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import RefNotFound, SourceError
 from iarnet.models.source import GitSource
-from iarnet.models.workflow_io import ImportRequest, ImportResult
+from iarnet.models.workflow_io import ImportAppResult, ImportRequest
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
@@ -32,15 +32,15 @@ class ImportHarness:
         sources = GitSourceStore(directory / "objects", allow_file=True)
         self._activities = SourceActivities(store, sources, secrets, UnavailableImageBuilder(), clock)
 
-    async def import_repository(self, **git: str) -> ImportResult:
+    async def import_repository(self, **git: str) -> ImportAppResult:
         """Import the test repository with the given ref, directory or credential."""
         return await self.import_from(GitSource(url=self.source.url, **git))
 
-    async def import_from(self, git: GitSource, attempt: int = 1) -> ImportResult:
+    async def import_from(self, git: GitSource, attempt: int = 1) -> ImportAppResult:
         environment = ActivityEnvironment()
         environment.info = replace(environment.info, attempt=attempt)
         request = ImportRequest(app="guests", git=git)
-        found: ImportResult = await environment.run(self._activities.import_source, request)
+        found: ImportAppResult = await environment.run(self._activities.import_source, request)
         return found
 
 

@@ -23,8 +23,8 @@ from iarnet.models.workflow_io import (
     AnalyzeResult,
     ChangeRequest,
     ChangeResult,
+    ImportAppResult,
     ImportRequest,
-    ImportResult,
     RestartRequest,
 )
 from iarnet.secrets.base import SecretStore
@@ -43,11 +43,11 @@ class StubActivities:
     clock: Clock
 
     @activity.defn
-    async def import_source(self, request: ImportRequest) -> ImportResult:
+    async def import_source(self, request: ImportRequest) -> ImportAppResult:
         git = (await self.store.apps.get(request.app)).git
         source = SourceSnapshot(app=request.app, git=git, commit=COMMIT, tree=TREE, fetched_at=self.clock())
         await self.store.revisions.save_source(source)
-        return ImportResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
+        return ImportAppResult(app=request.app, commit=COMMIT, tree=TREE, changed=True)
 
     @activity.defn
     async def analyze_source(self, request: AnalyzeRequest) -> AnalyzeResult:
@@ -71,7 +71,7 @@ class StubActivities:
 @workflow.defn(name="ImportApp")
 class ImportApp:
     @workflow.run
-    async def run(self, request: ImportRequest) -> ImportResult:
+    async def run(self, request: ImportRequest) -> ImportAppResult:
         return await workflow.execute_activity_method(StubActivities.import_source, request, **ACTIVITY_OPTIONS)
 
 

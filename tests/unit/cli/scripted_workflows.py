@@ -16,8 +16,8 @@ with workflow.unsafe.imports_passed_through():
         AnalyzeResult,
         ChangeRequest,
         ChangeResult,
+        ImportAppResult,
         ImportRequest,
-        ImportResult,
     )
 
 COMMIT = "e" * 40
@@ -77,8 +77,8 @@ class Delete(Change):
 @workflow.defn(name="ImportApp", sandboxed=False)
 class Import:
     @workflow.run
-    async def run(self, request: ImportRequest) -> ImportResult:
-        return ImportResult(app=request.app, commit=COMMIT, tree=COMMIT, changed=True)
+    async def run(self, request: ImportRequest) -> ImportAppResult:
+        return ImportAppResult(app=request.app, commit=COMMIT, tree=COMMIT, changed=True)
 
 
 @workflow.defn(name="AnalyzeApp", sandboxed=False)

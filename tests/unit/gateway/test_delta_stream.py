@@ -224,7 +224,7 @@ def test_skipped_resource_is_resent_only_after_retry() -> None:
     request.error_detail.message = "no"
     rejected = stream.handle_request(request).rejected
     assert rejected is not None
-    stream.skip_batch(rejected)
+    stream.skip_rejected_batch(rejected)
     assert stream.is_in_sync("shop", desired("x", kind=LISTENER_TYPE))
     stream.retry_skipped("shop")
     assert envoy.sync(desired("x", kind=LISTENER_TYPE)) == [(LISTENER_TYPE, [LISTENER_NAME], [])]
@@ -242,7 +242,7 @@ def test_resends_jointly_rejected_resources_one_by_one() -> None:
         if names[1] not in received[-1]:
             envoy.accept(response)
         elif rejected := envoy.reject(response).rejected:
-            stream.skip_batch(rejected)
+            stream.skip_rejected_batch(rejected)
     assert received == [names, *([name] for name in names)]
     assert stream.skipped_resources("shop") >= {(LISTENER_TYPE, names[1])}
     assert stream.is_in_sync("shop", target)
@@ -368,7 +368,7 @@ def test_skipping_listener_skips_its_routes_and_secrets() -> None:
     assert response
     envoy.reject(response)
     assert not stream.is_in_sync("@https", target)
-    stream.skip_batch(XdsResourceBatch("@https", LISTENER_TYPE, {listener: None}))
+    stream.skip_rejected_batch(XdsResourceBatch("@https", LISTENER_TYPE, {listener: None}))
     assert stream.is_in_sync("@https", target)
     assert stream.skipped_resources("@https")
     stream.retry_skipped("@https")

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from iarnet.runtime.detached_process import wait_for_process_exit
+from iarnet.runtime.process_lookup import wait_for_process_exit
 
 _LONG_S = 30.0
 

@@ -120,7 +120,7 @@ _ABSOLUTE_PATH = re.compile(
 )
 
 
-def find_data_directories(files: RepoFiles, root: str) -> tuple[str, ...]:
+def find_log_and_upload_directories(files: RepoFiles, root: str) -> tuple[str, ...]:
     """Return the absolute log and upload directories in the configuration, which the image must create."""
     found = set()
     for path in files.find_by_suffix(

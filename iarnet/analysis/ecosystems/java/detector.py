@@ -12,7 +12,7 @@ from iarnet.analysis.ecosystems import start_commands
 from iarnet.analysis.ecosystems.default_resources import estimate_resources
 from iarnet.analysis.ecosystems.evidence import EvidenceCollector
 from iarnet.analysis.ecosystems.java.app_config import (
-    find_data_directories,
+    find_log_and_upload_directories,
     find_loopback_binding,
     scan_java_app_config,
 )
@@ -331,7 +331,8 @@ def _service_profile(
     evidence: EvidenceCollector,
 ) -> ProjectProfile:
     build = replace(
-        _build_options(project, framework, entry, port, start), data_dirs=find_data_directories(files, project.root)
+        _build_options(project, framework, entry, port, start),
+        data_dirs=find_log_and_upload_directories(files, project.root),
     )
     listener = find_primary_listener(facts)
     if framework == "vertx" and listener and listener.file.endswith(".json") and not (start or entry):

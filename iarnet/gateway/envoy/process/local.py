@@ -24,7 +24,7 @@ from iarnet.gateway.envoy.config.bootstrap import (
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.runtime import fault_injection
-from iarnet.runtime.detached_process import find_process_by_argument, wait_for_process_exit
+from iarnet.runtime.process_lookup import find_process_by_argument, wait_for_process_exit
 
 _READY_TIMEOUT_S = 20.0
 _STOP_TIMEOUT_S = 5.0

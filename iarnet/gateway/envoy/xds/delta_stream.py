@@ -239,7 +239,7 @@ class DeltaXdsStream:
         """Return the names of the resources that are due next, for error messages."""
         return sorted(name for _, names in self._due_resources(self._app_state(app), desired) for name in names)
 
-    def skip_batch(self, batch: XdsResourceBatch) -> None:
+    def skip_rejected_batch(self, batch: XdsResourceBatch) -> None:
         """Stop resending a rejected batch and the resources that it refers to."""
         skipped = self._app_state(batch.app).skipped
         skipped.update(

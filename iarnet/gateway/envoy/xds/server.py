@@ -239,7 +239,7 @@ class AdsServer:
         if state is None or state.skip_rejected or _was_accepted(batch, state.last_good):
             if state:
                 state.rejected_resources[batch.type, name] = cause
-            stream.skip_batch(batch)
+            stream.skip_rejected_batch(batch)
             asyncio.get_running_loop().call_later(_RETRY_INTERVAL_S, self._retry_skipped, batch.app, stream)
         else:
             state.rejection = state.rejection or GatewayRefused(

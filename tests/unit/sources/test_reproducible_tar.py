@@ -6,8 +6,8 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from iarnet.sources.archive import tar_stream
 from iarnet.sources.git_objects import GitObjectReader, GitTree
+from iarnet.sources.reproducible_tar import tar_stream
 
 
 def test_omits_symlinks_longer_than_path_max(tmp_path: Path) -> None:
