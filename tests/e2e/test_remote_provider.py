@@ -134,7 +134,7 @@ def test_application_life_cycle_on_remote_engine(
     assert "box" in engineless.ok("why", "afar", "web").out
 
     held = parse_error(engineless.cli("--json", "providers", "rm", "box", "--yes"))
-    assert (held["code"], held["message"]) == ("Conflict", "box runs afar.")
+    assert (held["code"], held["message"]) == ("Conflict", "Provider box is still running afar.")
     assert list_providers(engineless)["box"]["status"] == "active"
 
     engineless.ok("delete", "afar", "--yes")

@@ -91,7 +91,7 @@ def test_missing_branch(running: NodeProcess, repositories: Path) -> None:
 def test_a_repository_with_nothing_to_run(running: NodeProcess, repositories: Path) -> None:
     source = repository(repositories / "empty", **{"notes.txt": "nothing here"})
     error = expect_cli_error(running, "deploy", source.url, "--name", "empty", code="NothingToRun", status=3)
-    assert "no component" in error["message"]
+    assert "No components" in error["message"]
     assert "iarnet.yaml" in error["hint"]
     assert expect_deploy_failure(running, "empty")["code"] == "NothingToRun"
     assert find_leaks(running, "empty") == []
@@ -106,7 +106,7 @@ def test_dependency_cycle(running: NodeProcess, repositories: Path) -> None:
     source = application(repositories / "circle", *circle)
     error = expect_cli_error(running, "deploy", source.url, "--name", "circle", code="DependencyCycle", status=3)
     for name in "abc":
-        assert name in error["message"].split("circle: ")[1]
+        assert name in error["message"].split("cycle: ")[1]
     assert "Remove one" in error["hint"]
     assert expect_deploy_failure(running, "circle")["code"] == "DependencyCycle"
     assert find_leaks(running, "circle") == []
@@ -127,7 +127,7 @@ def test_insufficient_capacity(running: NodeProcess, repositories: Path) -> None
     source = application(repositories / "huge", server())
     words = ("deploy", source.url, "--name", "huge", "--set", "web.memory=900Gi")
     error = expect_cli_error(running, *words, code="InsufficientCapacity", status=1)
-    assert "local-docker: memory 900.0 GiB wanted" in error["message"]
+    assert "local-docker: memory 900.0 GiB requested" in error["message"]
     assert error["component"] == "web"
     assert "memory=" in error["hint"]
     assert find_leaks(running, "huge") == []

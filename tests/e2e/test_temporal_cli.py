@@ -270,8 +270,8 @@ BAD: dict[str, tuple[Sequence[str], str]] = {
     "text": (json_input("bad"), "object"),
     "null": (json_input(None), "object"),
     "list": (json_input([{"app": "bad"}]), "object"),
-    "nothing": ((), "given 0"),
-    "two": ((*json_input({"app": "bad"}), *json_input({"app": "bad"})), "given 2"),
+    "nothing": ((), "got 0"),
+    "two": ((*json_input({"app": "bad"}), *json_input({"app": "bad"})), "got 2"),
     "no-json": ((*json_input({"app": "bad"}), "--input-meta", "encoding=binary/plain"), "must be a JSON object"),
     "no-encoding": ((*json_input({"app": "bad"}), "--input-meta", "encoding=strange"), "encoding strange"),
 }
