@@ -55,7 +55,7 @@ class DeploymentRecordActivities:
             begin.model_copy(update={"node": node, "trace": get_trace_id()})
         )
         fault_injection.crash_if_fault_armed("deployment.begun")
-        await self._add_event(deployment, "change.begun", f"{begin.cause}: deployment {deployment.id} started")
+        await self._add_event(deployment, "change.started", f"{begin.cause}: deployment {deployment.id} started")
         return deployment
 
     @activity.defn

@@ -16,7 +16,7 @@ _STATUS_STYLES = {
     "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "ok", "ready"),
     "bold red": ("failed", "fail", "unreachable"),
     "yellow": (
-        "never ran",
+        "not released",
         "degraded",
         "cancelled",
         "rolled-back",

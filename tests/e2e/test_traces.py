@@ -121,7 +121,7 @@ def test_a_deployment_is_one_trace(node: NodeProcess, collector: Collector, repo
     assert [(span.name, span.parent_span_id) for span in began] == [(request, b"")]
     events = node.ok("--json", "events", "traced").out.splitlines()
     assert {e["kind"] for e in map(json.loads, events) if e["data"].get("trace") == trace} == {
-        "change.begun",
+        "change.started",
         "change.succeeded",
     }
 

@@ -21,8 +21,13 @@ def lock_data_directory(directory: Path) -> Iterator[None]:
         InvalidConfig: The directory has another format. It is left untouched.
         AlreadyExists: Another node holds the lock.
     """
+    require_data_format(directory)
     directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-    _require_format(directory)
+    if not (directory / "format").exists():
+        # The rename keeps a crash from leaving an empty marker.
+        draft = directory / f"format.{os.getpid()}"
+        draft.write_text(f"{DATA_FORMAT}\n")
+        draft.replace(directory / "format")
     path = directory / "node.lock"
     with path.open("a+") as file:
         try:
@@ -49,19 +54,17 @@ def read_or_create_token(path: Path) -> str:
     return path.read_text().strip()
 
 
-def _require_format(directory: Path) -> None:
-    """Mark a new directory with `DATA_FORMAT`, and reject one that a node used with another format."""
+def require_data_format(directory: Path) -> None:
+    """Raise `InvalidConfig` if a node has used the directory with another format. Nothing is written."""
     marker = directory / "format"
     if not (directory / "node.lock").exists() and not marker.exists():
-        # The rename keeps a crash from leaving an empty marker.
-        draft = directory / f"format.{os.getpid()}"
-        draft.write_text(f"{DATA_FORMAT}\n")
-        draft.replace(marker)
+        return
     found = marker.read_text(errors="replace").strip() if marker.exists() else "0"
     if found != DATA_FORMAT:
         raise InvalidConfig(
             "The data directory was written by an incompatible version of IARNet "
             f"(format {found}, not {DATA_FORMAT}).",
             where=str(directory),
-            hint="Nothing was changed. Choose a new directory with --data-dir, or run the version that wrote it.",
+            hint="Nothing was changed. Stop its applications with the version that wrote it, then move the "
+            "directory aside or choose another one with --data-dir.",
         )

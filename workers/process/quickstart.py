@@ -15,7 +15,9 @@ from typing import Any
 import httpx
 import psutil
 
+from iarnet.errors import InvalidConfig
 from workers.process.api_server import format_docs_url
+from workers.process.data_directory import require_data_format
 
 CHECKOUT_DIR = Path(__file__).resolve().parents[2]
 STATE_DIR = CHECKOUT_DIR / ".iarnet"
@@ -31,6 +33,11 @@ _CHANGING = ("deploying", "stopping", "deleting")
 
 def main(argv: list[str]) -> int:
     """Run the `up` or `down` command and return the exit status."""
+    try:
+        require_data_format(DATA_DIR)
+    except InvalidConfig as error:
+        print(f"{error.where}: {error.message}\n{error.hint}", file=sys.stderr)
+        return 1
     match argv:
         case ["up", *repository]:
             return start_quickstart(repository[0] if repository else "")
@@ -155,9 +162,8 @@ def _wait_for_changes() -> None:
 
 def _update_shop_repository() -> Path:
     """Copy `examples/shop` into a Git repository and commit any changes."""
-    shutil.rmtree(SHOP_REPOSITORY, ignore_errors=True) if not (
-        SHOP_REPOSITORY / ".git"
-    ).exists() else _clear_worktree(SHOP_REPOSITORY)
+    if SHOP_REPOSITORY.exists():
+        _clear_worktree(SHOP_REPOSITORY)
     shutil.copytree(CHECKOUT_DIR / "examples" / "shop", SHOP_REPOSITORY, dirs_exist_ok=True)
     if not (SHOP_REPOSITORY / ".git").exists():
         _git("init", "-q", "-b", "main")

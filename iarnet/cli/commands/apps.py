@@ -123,7 +123,12 @@ def show_status(
         return session.output.print_json(found | {"domains": domains})
     change = _format_last_deployment(found)
     session.output.out.print(
-        Text.assemble((found["name"], "bold"), "  ", colorize_status(found["status"]), f"  r{found['revision']}  ")
+        Text.assemble(
+            (found["name"], "bold"),
+            "  ",
+            colorize_status(found["status"]),
+            f"  r{found['revision']}  " if found["revision"] else "  ",
+        )
         + Text.assemble(*(("last deployment: ", change, "  ") if change else ()))
         + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
@@ -255,7 +260,7 @@ def _print_revisions(session: CliSession, app: str) -> None:
     rows = [
         (
             f"r{r['number']}",
-            colorize_status("running" if r["runs"] else "has run" if r["has_run"] else "never ran"),
+            colorize_status("running" if r["runs"] else "succeeded" if r["has_run"] else "not released"),
             r["commit"][:12],
             r["created_at"],
             ", ".join(c["name"] for c in r["components"]),

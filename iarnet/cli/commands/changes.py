@@ -227,4 +227,6 @@ def _print_stored_overrides(session: CliSession, app: str) -> None:
         settings = session.client.get("apps", app, "settings")
         if keys := [*settings["values"], *settings["secrets"]]:
             hint = f"Remove one with `iarnet deploy {app} --set {'KEY' if keys[1:] else keys[0]}=`."
-            session.output.print_note(f"Overrides still in effect: {', '.join(keys)}. {hint}", style="yellow")
+            session.output.print_note(
+                f"Stored overrides, which the next deployment applies: {', '.join(keys)}. {hint}", style="yellow"
+            )

@@ -24,9 +24,10 @@ from iarnet.cli.doctor.ports import check_ports
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.config.sections import parse_address
 from iarnet.config.sources import mask_secrets
-from iarnet.errors import PrerequisiteMissing
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.models.quantity import format_size
 from iarnet.models.resources import GIB, MIB
+from workers.process.data_directory import require_data_format
 
 MIN_GIT_VERSION = (2, 37)
 
@@ -184,13 +185,21 @@ def _check_data_dir(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
             name="data directory", state="fail", message=message, fix="Change its owner, or set `data_dir`."
         )
     else:
-        suffix = "" if existing == directory else " (will be created)"
-        yield DoctorCheckResult(name="data directory", state="ok", message=f"{directory}{suffix}")
+        yield _check_data_format(directory)
     for file in (machine.settings.token_file, machine.settings.secrets.key_file):
         if file.exists() and file.stat().st_mode & 0o077:
             yield DoctorCheckResult(
                 name=file.name, state="fail", message=f"{file} is readable by other users", fix=f"chmod 600 {file}"
             )
+
+
+def _check_data_format(directory: Path) -> DoctorCheckResult:
+    try:
+        require_data_format(directory)
+    except InvalidConfig as error:
+        return DoctorCheckResult(name="data directory", state="fail", message=error.message, fix=error.hint)
+    suffix = "" if directory.exists() else " (will be created)"
+    return DoctorCheckResult(name="data directory", state="ok", message=f"{directory}{suffix}")
 
 
 def _check_database(machine: DoctorCheckContext) -> DoctorCheckResult:

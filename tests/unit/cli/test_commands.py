@@ -251,7 +251,7 @@ def test_failed_deployment_lists_stored_overrides(node):
         settings = f"{node.url}/api/v1/apps/shop/settings"
         httpx.patch(settings, json={"values": {"web.port": port}}, headers=headers).raise_for_status()
 
-    expected = "Overrides still in effect: web.port. Remove one with `iarnet deploy shop --set web.port=`."
+    expected = "which the next deployment applies: web.port. Remove one with `iarnet deploy shop --set web.port=`."
     store_port("9999")
     assert expected in node.call("deploy", "shop", "--set", "web.env.HOW=fail").stderr
     store_port(None)

@@ -192,3 +192,10 @@ def test_command_prints_all_checks_and_exits_with_1(tmp_path):
     assert states["python"]["state"] == "ok"
     as_text = CliRunner().invoke(program, ["doctor"], env=environ)
     assert (as_text.exit_code, "-> " in as_text.stdout) == (1, True)
+
+
+def test_reports_data_directory_of_another_format(run_doctor, tmp_path):
+    (tmp_path / "old").mkdir()
+    (tmp_path / "old" / "node.lock").write_text("17")
+    check = run_doctor(data_dir=str(tmp_path / "old"))["data directory"]
+    assert (check.state, "incompatible version" in check.message) == ("fail", True)

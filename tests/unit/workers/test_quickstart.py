@@ -85,3 +85,16 @@ def test_down_fails_if_an_app_does_not_stop(
     assert quickstart.main(["down"]) == 1
     assert node.apps == {"shop": "running", "mail": "stopped"}
     assert "but shop may still be running" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("command", ["up", "down"])
+def test_old_data_directory_is_rejected_untouched(
+    state_dir: Path, command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (state_dir / "data").mkdir()
+    for name in ("node.lock", "address"):
+        (state_dir / "data" / name).write_text("17")
+
+    assert quickstart.main([command]) == 1
+    assert "move the directory aside" in capsys.readouterr().err
+    assert {path.name for path in state_dir.rglob("*")} == {"data", "node.lock", "address"}
