@@ -122,8 +122,7 @@ class PlanningActivities:
     async def _plan_teardown(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         """Plan the removal of all instances of the application."""
         active = [s.info.id for s in self._candidate_providers(snapshot) if s.status == "active"]
-        volumes = await self._volumes_to_delete(prepare)
-        release = dict.fromkeys(active, volumes)
+        release = {provider_id: await self._volumes_to_delete(prepare, provider_id) for provider_id in active}
         operations, kept = diff_instances(
             InstanceDiffInput(
                 desired=(),
@@ -151,13 +150,14 @@ class PlanningActivities:
             revision = await self._store.revisions.get(prepare.request.app, prepare.reverted_revision)
         return revision.edges if revision else ()
 
-    async def _volumes_to_delete(self, prepare: PrepareChangeInput) -> tuple[str, ...]:
-        """List the volumes to delete, from all revisions: a removed or failed component may have left one."""
+    async def _volumes_to_delete(self, prepare: PrepareChangeInput, provider_id: str) -> tuple[str, ...]:
+        """List the volumes to delete. Only the provider knows all: a failed component may have left one."""
         if prepare.kind != "delete" or prepare.request.keep_data:
             return ()
-        revisions = await self._store.revisions.list(prepare.request.app)
-        volumes = ((v.owner_component or c.name, v.name) for r in revisions for c in r.components for v in c.volumes)
-        return tuple(sorted({f"{component}/{volume}" for component, volume in volumes}))
+        app = prepare.request.app
+        found = await self._providers.get(provider_id).list_managed_objects(self._owner)
+        keys = {each.name for each in found if each.kind == "volume" and each.app == app and not each.misnamed}
+        return tuple(sorted(keys))
 
     async def _plan_deployment(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         target = await self._revisions.resolve_target(prepare)

@@ -22,6 +22,7 @@ from iarnet.analysis.declarations.dockerfile.reader import (
 )
 from iarnet.analysis.declarations.dockerfile.stages import (
     read_base_image_and_env,
+    read_code_volumes,
     read_dockerfile_component_fields,
     read_port_variables,
 )
@@ -195,6 +196,9 @@ def _enrich_from_source(
     for name in facts:
         if not (name in _SERVER_FACTS and is_background) and not (name == "start_command" and started):
             draft.merge_fact(name, facts[name], sources.get(name), "dockerfile")
+    if build and build.dockerfile and (paths := read_code_volumes(files, build.dockerfile, build.target)):
+        options = draft.facts.get("container", ContainerOptions())
+        draft.facts["container"] = options.model_copy(update={"code_volumes": paths})
     if build and build.dockerfile and not draft.service and declared != "job":
         apply_docker_run_options(files, draft, build, facts.get("volumes", ()))
     if profile and "ports" not in facts:

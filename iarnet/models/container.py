@@ -77,7 +77,8 @@ class ContainerOptions(Value):
     `network="none"` disables networking. `extra_hosts` maps host names to addresses; `host-gateway` is the engine's
     host. `cap_drop` lists Linux capabilities to drop; `ALL` drops all except the requested ones. `tmpfs` maps
     in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
-    when memory runs out. `runtime` names a runtime configured in the engine.
+    when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
+    paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
     """
 
     network: Literal["app", "none"] = "app"
@@ -94,6 +95,7 @@ class ContainerOptions(Value):
     stop_grace_period_s: float = Field(default=DEFAULT_STOP_GRACE_PERIOD_S, ge=0, le=MAX_STOP_GRACE_PERIOD_S)
     read_only: bool = False
     tmpfs: dict[ContainerPath, str] = {}
+    code_volumes: tuple[str, ...] = ()
     shm_bytes: int = Field(default=0, ge=0)
     pids: int = Field(default=DEFAULT_PIDS_LIMIT, ge=1, le=MAX_PIDS_LIMIT)
     ulimits: dict[str, Ulimit] = {}

@@ -9,6 +9,7 @@ from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
 from iarnet.models.resources import Resources
+from iarnet.models.volume import parse_image_volume_key
 
 
 class PortBinding(Value):
@@ -71,7 +72,10 @@ InstanceState = Literal["pending", "created", "running", "exited", "lost", "remo
 
 
 class Instance(Value):
-    """An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address."""
+    """An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address.
+
+    `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
+    """
 
     name: str
     app: AppName
@@ -86,11 +90,17 @@ class Instance(Value):
     image: str = ""
     address: str | None = None
     ports: tuple[PortBinding, ...] = ()
+    volumes: tuple[str, ...] = ()
     exit_code: int | None = None
     oom_killed: bool = False
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None
     message: str = ""
+
+    @property
+    def image_volumes(self) -> tuple[str, ...]:
+        """The keys of the volumes that only the image declares."""
+        return tuple(key for key in self.volumes if parse_image_volume_key(key))
 
     @property
     def exit_description(self) -> str:

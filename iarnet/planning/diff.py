@@ -268,6 +268,8 @@ def _conflicts_with(instance: Instance, desired: DesiredInstance) -> bool:
         return True
     if spec.kind == "job" and instance.state == "exited":
         return False  # a finished job no longer uses its ports or volumes
+    if instance.replica == spec.replica and instance.image_volumes:
+        return True  # the new image may not be built or pulled yet, so assume that it declares the same paths
     return _shares_host_port(instance, spec) or any(not volume.read_only for volume in spec.volumes)
 
 
@@ -346,12 +348,25 @@ def _early_removal_prerequisites(
         need for w in blocked if state.rank[w.spec.component] == first for need in _prerequisites(w, new, state.edges)
     }
     if not state.rolling_back:
-        return needs
+        return needs | _earlier_replica_milestones(instance, blocked, new, state)
     waiting = _with_old_dependencies(new, state)
     dependents = (
         i for i in _old_dependents(instance, old, state) if i.component not in waiting and _can_overlap(i, new)
     )
     return needs | {_remove_id(i) for i in dependents}
+
+
+def _earlier_replica_milestones(
+    instance: Instance, blocked: Sequence[DesiredInstance], new: Sequence[DesiredInstance], state: InstanceDiffInput
+) -> set[str]:
+    """Return the operations that make replicas with image volumes stop one at a time, so that the others serve."""
+    blocks_only_successor = [(w.spec.component, w.spec.replica) for w in blocked] == [
+        (instance.component, instance.replica)
+    ]
+    if not (instance.image_volumes and blocks_only_successor):
+        return set()
+    earlier = (w.spec for w in _replacements(instance, new) if w.spec.replica < instance.replica)
+    return {_milestone(spec, "healthy", state.edges) for spec in earlier}
 
 
 def _with_old_dependencies(new: Sequence[DesiredInstance], state: InstanceDiffInput) -> set[str]:

@@ -1,6 +1,6 @@
 """Effects of a plan that a rollback cannot revert."""
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from iarnet.models.instance import Instance
 from iarnet.models.plan import IrreversibleEffect, Operation
@@ -14,10 +14,13 @@ def find_irreversible_effects(
     `restorable` names the components of the revision that a rollback would restore.
     """
     existing = {(i.name, i.provider_id): i for i in actual}
+    image_volumes = {(i.component, i.replica): i.image_volumes for i in actual if i.image_volumes}
     return tuple(
         IrreversibleEffect(operation=op.id, component=op.component, description=description)
         for op in operations
-        for description in _describe_effects(op, existing.get((op.instance, op.provider_id)), restorable)
+        for description in _describe_effects(
+            op, existing.get((op.instance, op.provider_id)), restorable, image_volumes
+        )
     )
 
 
@@ -34,13 +37,20 @@ def find_unremovable_instances(
     )
 
 
-def _describe_effects(operation: Operation, instance: Instance | None, restorable: Collection[str]) -> Iterable[str]:
+def _describe_effects(
+    operation: Operation,
+    instance: Instance | None,
+    restorable: Collection[str],
+    image_volumes: Mapping[tuple[str, int], Sequence[str]],
+) -> Iterable[str]:
     spec = operation.spec
     if operation.kind == "deploy" and spec:
         if spec.kind == "job":
             yield f"any side effects of job {spec.component}"
         for writable in (volume.name for volume in spec.volumes if not volume.read_only):
             yield f"any writes by {spec.component} to volume {writable}"
+        for key in image_volumes.get((spec.component, spec.replica), ()):
+            yield f"any writes by {spec.component} to volume {key.partition('/')[2]}"
     if (
         operation.kind == "remove"
         and instance

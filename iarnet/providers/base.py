@@ -100,7 +100,8 @@ class Provider(Protocol):
         """Create and start an instance with its network and volumes, without waiting for readiness.
 
         An existing instance with the same name, labels and spec hash is adopted. It is started if it is stopped,
-        unless it is a job that has succeeded.
+        unless it is a job that has succeeded. Volumes that only the image declares outlive the instance too, and the
+        next instance of the same replica mounts them. `Instance.volumes` reports all volumes.
 
         Raises:
             SpecMismatch: An instance with this name has other labels or another spec hash.

@@ -1,13 +1,15 @@
 """Conversion of an `InstanceSpec` to a container configuration, and of container data to an `Instance`. Pure."""
 
 import math
+import posixpath
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
+from iarnet.models.volume import build_image_volume_key, build_volume_key
 from iarnet.providers.docker.names import DockerNames
 
 OWNER_LABEL = "iarnet.owner"
@@ -19,6 +21,7 @@ REPLICA_LABEL = "iarnet.replica"
 EPOCH_LABEL = "iarnet.epoch"
 SPEC_LABEL = "iarnet.spec"
 PORTS_LABEL = "iarnet.ports"
+VOLUMES_LABEL = "iarnet.volumes"
 
 _BURST_MILLIS = 1000
 _LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
@@ -32,6 +35,38 @@ _STATES: dict[str, InstanceState] = {
     "exited": "exited",
     "dead": "exited",
 }
+
+
+class VolumeMount(NamedTuple):
+    """A named volume in a container. `key` is `{component}/{volume}`."""
+
+    key: str
+    path: str
+    read_only: bool = False
+
+
+def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[VolumeMount]:
+    """Return the spec's volumes, and an image volume for each `VOLUME` path of the image that has no mount.
+
+    A mount at a parent directory does not count, because the engine would put an anonymous volume on top of it.
+    """
+    declared = [VolumeMount(build_volume_key(spec.component, v), v.path, v.read_only) for v in spec.volumes]
+    mounted = {_normalize_path(path) for path in (*(v.path for v in spec.volumes), *spec.container.tmpfs)}
+    images = {_normalize_path(path): spec.image for path in spec.container.code_volumes}
+    return declared + [
+        VolumeMount(build_image_volume_key(spec.component, spec.replica, path, images.get(path, "")), path)
+        for path in sorted({_normalize_path(path) for path in image_paths} - mounted)
+    ]
+
+
+def has_implicit_volumes(container: dict[str, Any]) -> bool:
+    """Return whether the engine gave a container anonymous volumes that its configuration did not request."""
+    requested = {_normalize_path(mount["Target"]) for mount in container["HostConfig"].get("Mounts") or ()}
+    return any(m["Type"] == "volume" and m["Destination"] not in requested for m in container["Mounts"] or ())
+
+
+def _normalize_path(path: str) -> str:
+    return posixpath.normpath(f"/{path.lstrip('/')}")
 
 
 def instance_labels(spec: InstanceSpec) -> dict[str, str]:
@@ -66,11 +101,17 @@ def volume_labels(owner: str, app: str, component: str) -> dict[str, str]:
 
 
 def container_config(
-    spec: InstanceSpec, env: dict[str, str], *, names: DockerNames, addresses: Mapping[int, str], publish_address: str
+    spec: InstanceSpec,
+    env: dict[str, str],
+    *,
+    names: DockerNames,
+    addresses: Mapping[int, str],
+    publish_address: str,
+    mounts: Sequence[VolumeMount],
 ) -> dict[str, Any]:
     """Return the body of `POST /containers/create`. Unset options keep the image's defaults.
 
-    `addresses` holds the application's gateway addresses by address index.
+    `addresses` holds the application's gateway addresses by address index. `mounts` is from `list_volume_mounts`.
     """
     body: dict[str, Any] = {
         "Image": spec.image,
@@ -80,9 +121,10 @@ def container_config(
         "User": spec.user,
         "WorkingDir": spec.working_dir,
         "ExposedPorts": {_port_key(p): {} for p in spec.ports},
-        "Labels": instance_labels(spec),
+        "Labels": instance_labels(spec) | {VOLUMES_LABEL: ",".join(sorted({mount.key for mount in mounts}))},
         **_process_options(spec.container),
-        "HostConfig": _host_config(spec, names, addresses, publish_address),
+        "HostConfig": _host_config(spec, names, addresses, publish_address)
+        | {"Mounts": _mounts(spec, names, mounts)},
     }
     if spec.container.network == "app":
         joined = {names.network(spec.app): {"Aliases": list(spec.aliases)}}
@@ -139,16 +181,6 @@ def _host_config(
             for p in spec.ports
             if p.host_port
         },
-        "Mounts": [
-            {
-                "Type": "volume",
-                "Source": names.volume(spec.app, v.owner_component or spec.component, v.name),
-                "Target": v.path,
-                "ReadOnly": v.read_only,
-            }
-            for v in spec.volumes
-        ]
-        + [{"Type": "volume", "Target": directory} for directory in directories_needing_volumes(spec)],
         "CapDrop": ["ALL"],
         "CapAdd": list(spec.capabilities),
         "SecurityOpt": ["no-new-privileges"],
@@ -164,6 +196,19 @@ def _host_config(
         "RestartPolicy": {"Name": "no"},
         "LogConfig": _LOG_CONFIG,
     }
+
+
+def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount]) -> list[dict[str, Any]]:
+    mounted = {_normalize_path(mount.path) for mount in mounts}
+    return [
+        {
+            "Type": "volume",
+            "Source": names.volume(spec.app, *mount.key.split("/")),
+            "Target": mount.path,
+            "ReadOnly": mount.read_only,
+        }
+        for mount in mounts
+    ] + [{"Type": "volume", "Target": path} for path in directories_needing_volumes(spec) if path not in mounted]
 
 
 def directories_needing_volumes(spec: InstanceSpec) -> tuple[str, ...]:
@@ -240,6 +285,7 @@ def _identity(container_labels: dict[str, str], provider_id: str) -> dict[str, A
         "epoch": int(container_labels[EPOCH_LABEL]),
         "spec_hash": container_labels[SPEC_LABEL],
         "provider_id": provider_id,
+        "volumes": tuple(filter(None, container_labels.get(VOLUMES_LABEL, "").split(","))),
     }
 
 

@@ -36,6 +36,7 @@ from iarnet.providers.docker.container_spec import (
     OWNER_LABEL,
     SPEC_LABEL,
     container_config,
+    has_implicit_volumes,
     instance_from_container,
     rewrite_fixed_addresses,
 )
@@ -147,7 +148,7 @@ class DockerProvider:
             return network
 
     async def remove(self, name: str, epoch: int) -> None:
-        """Stop and remove the instance's container and its anonymous volumes."""
+        """Stop and remove the instance's container. Volumes that may hold data are kept."""
         async with self._lock(name):
             found = await self._inspect_container(name)
             if found is None:
@@ -306,7 +307,7 @@ class DockerProvider:
             address_index: (await self.ensure_network(spec.app, address_index, spec.network_size)).address
             for address_index in indexes
         }
-        await self._volumes.ensure(spec)
+        mounts = await self._volumes.ensure(spec)
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
@@ -318,6 +319,7 @@ class DockerProvider:
             names=self._names,
             addresses=addresses,
             publish_address=self._publish_address,
+            mounts=mounts,
         )
         try:
             name = self._names.container(spec.name)
@@ -387,8 +389,14 @@ class DockerProvider:
         return {name: value for name, value in values.items() if value is not None}
 
     async def _remove_container(self, id: str) -> None:
+        found = await self._engine.inspect_container(id)
+        if found is None:
+            return
+        # `v` removes all anonymous volumes. The requested ones hold copies of configuration and secret files, but any
+        # other may hold data.
+        only_files = not has_implicit_volumes(found)
         try:
-            await none_if_not_found(self._engine.call(lambda c: c.remove_container(id, v=True, force=True)))
+            await none_if_not_found(self._engine.call(lambda c: c.remove_container(id, v=only_files, force=True)))
         except Conflict:
             # The removal is already in progress.
             await none_if_not_found(

@@ -8,7 +8,7 @@ import docker
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
-from iarnet.providers.docker.container_spec import volume_labels
+from iarnet.providers.docker.container_spec import VolumeMount, list_volume_mounts, volume_labels
 from iarnet.providers.docker.names import DockerNames
 
 
@@ -19,15 +19,22 @@ class DockerVolumes:
         self._engine = engine
         self._names = names
 
-    async def ensure(self, spec: InstanceSpec) -> None:
-        """Create the spec's missing volumes. Raises `SpecMismatch` if an unmanaged volume has the same name."""
-        for volume in spec.volumes:
-            component = volume.owner_component or spec.component
-            name = self._names.volume(spec.app, component, volume.name)
+    async def ensure(self, spec: InstanceSpec) -> list[VolumeMount]:
+        """Create the missing volumes of the spec and of its image, and return their mounts.
+
+        Raises:
+            SpecMismatch: An unmanaged volume has the same name.
+        """
+        image = await self._engine.inspect_image(spec.image) or {}
+        mounts = list_volume_mounts(spec, (image.get("Config") or {}).get("Volumes") or ())
+        for mount in mounts:
+            component, _, short = mount.key.partition("/")
+            name = self._names.volume(spec.app, component, short)
             labels = volume_labels(self._names.owner, spec.app, component)
             # If the volume exists, the engine returns it with its existing labels.
             created = await self._engine.call(partial(_create, name=name, labels=labels))
             _require_labels(name, created["Labels"], labels)
+        return mounts
 
     async def remove(self, app: str, volume: str) -> None:
         """Remove the volume `{component}/{volume}` if it exists. Raises `Conflict` if it is in use."""

@@ -33,6 +33,7 @@ from iarnet.models.provider import (
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import GIB, Capacity, Resources
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.volume import build_volume_key
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.exec import EchoExecSession
@@ -399,9 +400,11 @@ class MemoryProvider:
                 f"No such image: {spec.image}", where=self.info.id, hint="Build or pull the image first."
             )
         self.networks.add(spec.app)
-        self.volumes |= {f"{spec.app}/{v.owner_component or spec.component}/{v.name}" for v in spec.volumes}
+        volumes = tuple(sorted({build_volume_key(spec.component, volume) for volume in spec.volumes}))
+        self.volumes |= {f"{spec.app}/{key}" for key in volumes}
         self._created_count += 1
         created = Instance(
+            volumes=volumes,
             name=spec.name,
             app=spec.app,
             component=spec.component,

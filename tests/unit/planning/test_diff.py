@@ -407,3 +407,13 @@ def test_rollback_from_any_step_restores_previous_state(release: Release, rng: r
     simulation = PlanSimulation(rollback, rng)
     assert simulation.final == summarize(release.before)
     assert_no_downtime(simulation, rollback)
+
+
+def test_replicas_with_image_volumes_stop_before_their_successors_one_at_a_time() -> None:
+    old = [running(spec("db", replica=n)).model_copy(update={"volumes": (f"db/image.{n}.data-0",)}) for n in range(3)]
+    desired = [DesiredInstance(spec("db", 2, "b", replica=n), "p") for n in range(2)]
+    operations, _ = diff_instances(InstanceDiffInput(desired=desired, actual=old))
+    order = TopologicalSorter({each.id: each.after for each in operations}).static_order()
+    first, second, surplus = (f"remove.{instance.name}" for instance in old)
+    assert list(order) == [first, "deploy.db.0", second, "deploy.db.1", "commit", surplus]
+    assert op(operations, second).after == ("deploy.db.0",)

@@ -46,6 +46,8 @@ class DockerfileStage:
     """The destinations of its `COPY` and `ADD` instructions."""
     created_dirs: frozenset[str] = frozenset()
     """The directories that its `RUN` instructions create or change the owner of."""
+    volume_paths: frozenset[str] = frozenset()
+    """The paths of its `VOLUME` instructions."""
 
 
 def read_dockerfile_component_fields(
@@ -94,6 +96,18 @@ def read_image_workdir(files: RepoFiles, build: BuildSpec) -> str:
         return "/app"  # All generated Dockerfiles use it.
     stage = find_dockerfile_stage(files, build.dockerfile, build.target)
     return stage.workdir if stage and stage.workdir != "/" else ""
+
+
+def read_code_volumes(files: RepoFiles, path: str, target: str | None = None) -> tuple[str, ...]:
+    """Return the `VOLUME` paths that a stage fills with code or installed packages."""
+    stage = find_dockerfile_stage(files, path, target)
+    if stage is None:
+        return ()
+    return tuple(
+        directory
+        for directory in sorted(stage.volume_paths)
+        if directory.endswith("/node_modules") or is_directory_populated_by_image(stage, directory)
+    )
 
 
 def read_port_variables(files: RepoFiles, path: str, target: str | None = None) -> dict[str, tuple[int, int]]:
@@ -161,6 +175,7 @@ def _start_stage(command: Any, stages: dict[str, DockerfileStage], arguments: di
         stage.env_lines, stage.base = dict(parent.env_lines), parent.base
         stage.parents, stage.workdir = parent.parents | {parent.name}, parent.workdir
         stage.copy_destinations, stage.created_dirs = parent.copy_destinations, parent.created_dirs
+        stage.volume_paths = parent.volume_paths
     return stage
 
 
@@ -231,6 +246,7 @@ def _resolve_path(stage: DockerfileStage, text: str) -> str:
 
 def _add_volumes(stage: DockerfileStage, directories: list[str], path: str, line: int) -> None:
     """Record `VOLUME` paths as volumes, because they hold data even if nothing else mounts them."""
+    stage.volume_paths |= set(directories)
     volumes: tuple[Volume, ...] = stage.facts.get("volumes", ())
     for directory in directories:
         if (

@@ -1,0 +1,31 @@
+"""Volumes on providers.
+
+Within an application, a volume is identified by its *key*, `{component}/{volume}`. An *image volume* is one that the
+image declares with `VOLUME` and the component does not. Each replica has its own, as under Docker Compose.
+"""
+
+import hashlib
+import re
+
+from iarnet.models.component import Volume
+
+# The dots keep these names apart from those of declared volumes.
+_IMAGE_VOLUME_KEY = re.compile(r"([^/]+)/image\.(\d+)\..+")
+
+
+def build_volume_key(component: str, volume: Volume) -> str:
+    """Return the key of a volume that `component` declares."""
+    return f"{volume.owner_component or component}/{volume.name}"
+
+
+def build_image_volume_key(component: str, replica: int, path: str, image: str = "") -> str:
+    """Return the key of a replica's image volume at `path`. With `image`, each image gets a volume of its own."""
+    words = "-".join(re.findall(r"[a-z0-9]+", path.lower()))[-40:]
+    digest = hashlib.sha256(f"{path}\n{image}".encode()).hexdigest()[:8]
+    return f"{component}/image.{replica}.{words}-{digest}"
+
+
+def parse_image_volume_key(key: str) -> tuple[str, int] | None:
+    """Return the component and replica of an image volume, or None for a declared volume."""
+    match = _IMAGE_VOLUME_KEY.fullmatch(key)
+    return (match[1], int(match[2])) if match else None
