@@ -7,7 +7,7 @@ from temporalio import activity
 from activities.node_selection import NodeSelector
 from activities.prepare.revisions import revert_overrides
 from iarnet.analysis_service.base import is_analysis_current
-from iarnet.errors import GatewayError, NotFound
+from iarnet.errors import GatewayError, NotFound, VolumeUnavailable
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
@@ -175,7 +175,9 @@ def _app_status(finish: FinishChangeInput, running: list[Instance]) -> AppStatus
     if finish.status == "succeeded":
         return "stopped" if finish.kind == "stop" else "running"
     if finish.status == "failed":
-        return "failed"
+        # The instances stay with their data, and the health watch heals the application when the provider is back.
+        awaits_data = finish.failure is not None and finish.failure.code == VolumeUnavailable.__name__
+        return "degraded" if awaits_data and running and finish.deployment.previous_revision else "failed"
     if finish.deployment.previous_revision:
         return "running" if running else "stopped"
     # The application never ran. Instances from this change are removed, at the latest when their provider is back.

@@ -133,6 +133,8 @@ class InstanceActivities:
             await self._gateways.get(operation.provider_id).serve(op_input.app, operation.provider_id, ())
             fault_injection.crash_if_fault_armed("services.closed")
             await provider.release(op_input.app, op_input.epoch, operation.volumes)
+            if operation.volumes:
+                await self._store.volumes.delete(op_input.app, operation.provider_id, operation.volumes)
 
     async def _check_epoch(self, op_input: OperationInput) -> None:
         """Raise `StaleEpoch` if a newer change has started.

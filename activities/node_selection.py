@@ -34,7 +34,9 @@ def multi_node_selector(node: str, store: Store, clock: Clock) -> NodeSelector:
 
 
 async def _last_providers(store: Store, app: str) -> set[str]:
-    """Return the providers of the application's most recent change that had any."""
+    """Return the providers of the application's volumes, or else of its most recent change that had any."""
+    if volumes := await store.volumes.list(app):
+        return {max(volumes, key=lambda volume: volume.epoch).provider_id}
     changes = [each.progress for each in await store.deployments.list(app, limit=_RECENT_CHANGES) if each.progress]
     found = ({row.provider_id for row in change.components if row.provider_id} for change in changes)
     return next(filter(None, found), set())

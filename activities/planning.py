@@ -11,7 +11,14 @@ from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
-from iarnet.errors import AlreadyExists, IarnetError, InsufficientCapacity, PayloadTooLarge, ProviderUnavailable
+from iarnet.errors import (
+    AlreadyExists,
+    IarnetError,
+    InsufficientCapacity,
+    PayloadTooLarge,
+    ProviderUnavailable,
+    VolumeUnavailable,
+)
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
@@ -23,6 +30,7 @@ from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import SelectProvidersRequest
 from iarnet.placement.scheduler import place_components
+from iarnet.planning.data_location import pin_demands_to_data
 from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
@@ -37,6 +45,7 @@ from iarnet.planning.plan_notes import (
     privilege_notes,
     rollback_override_notes,
     runtime_detected_value_notes,
+    undeleted_volume_notes,
     unremovable_instance_notes,
 )
 from iarnet.planning.public_urls import https_urls_by_port
@@ -122,7 +131,7 @@ class PlanningActivities:
     async def _plan_teardown(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         """Plan the removal of all instances of the application."""
         active = [s.info.id for s in self._candidate_providers(snapshot) if s.status == "active"]
-        release = {provider_id: await self._volumes_to_delete(prepare, provider_id) for provider_id in active}
+        release = {id: await self._volumes_to_delete(prepare, id, snapshot) for id in active}
         operations, kept = diff_instances(
             InstanceDiffInput(
                 desired=(),
@@ -139,7 +148,10 @@ class PlanningActivities:
             cause=prepare.request.cause,
             operations=operations,
             kept=kept,
-            notes=tuple(unremovable_instance_notes(snapshot.actual, snapshot.unreachable)),
+            notes=(
+                *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),
+                *undeleted_volume_notes(snapshot.volumes if _deletes_data(prepare) else (), active),
+            ),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
 
@@ -150,14 +162,16 @@ class PlanningActivities:
             revision = await self._store.revisions.get(prepare.request.app, prepare.reverted_revision)
         return revision.edges if revision else ()
 
-    async def _volumes_to_delete(self, prepare: PrepareChangeInput, provider_id: str) -> tuple[str, ...]:
+    async def _volumes_to_delete(
+        self, prepare: PrepareChangeInput, provider_id: str, snapshot: AppStateSnapshot
+    ) -> tuple[str, ...]:
         """List the volumes to delete. Only the provider knows all: a failed component may have left one."""
-        if prepare.kind != "delete" or prepare.request.keep_data:
+        if not _deletes_data(prepare):
             return ()
         app = prepare.request.app
         found = await self._providers.get(provider_id).list_managed_objects(self._owner)
         keys = {each.name for each in found if each.kind == "volume" and each.app == app and not each.misnamed}
-        return tuple(sorted(keys))
+        return tuple(sorted(keys | {each.key for each in snapshot.volumes if each.provider_id == provider_id}))
 
     async def _plan_deployment(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         target = await self._revisions.resolve_target(prepare)
@@ -167,7 +181,7 @@ class PlanningActivities:
         scope = dependency_closure(request.components, names, revision.edges) if request.components else None
         try:
             placement = self._place(request.avoid_providers, revision, snapshot, scope)
-        except InsufficientCapacity as error:
+        except (InsufficientCapacity, VolumeUnavailable) as error:
             raise _retryable_in_rollback(prepare, snapshot, error) from None
         desired, port_diffs, notes = await self._desired_state(prepare, target, placement, snapshot, scope)
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
@@ -229,6 +243,7 @@ class PlanningActivities:
         }
         requested = [c for c in revision.components if scope is None or c.name in scope]
         demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in requested}
+        demands = pin_demands_to_data(demands, requested, snapshot.volumes, snapshot.active - {*avoid})
         connected = connected_component_groups(
             demands, [e for e in revision.edges if e.from_ in demands and e.to in demands]
         )
@@ -314,8 +329,12 @@ class PlanningActivities:
             fault_injection.crash_if_fault_armed("capacity.reserved")
 
 
+def _deletes_data(prepare: PrepareChangeInput) -> bool:
+    return prepare.kind == "delete" and not prepare.request.keep_data
+
+
 def _retryable_in_rollback(
-    prepare: PrepareChangeInput, snapshot: AppStateSnapshot, error: InsufficientCapacity
+    prepare: PrepareChangeInput, snapshot: AppStateSnapshot, error: IarnetError
 ) -> IarnetError:
     """Make a rollback's capacity error retryable while the current provider may be restarting."""
     unreachable = sorted(snapshot.unreachable - {*prepare.request.avoid_providers})

@@ -29,6 +29,7 @@ from iarnet.models.reconciliation import (
     ProviderDriftReport,
     ReconcileRequest,
 )
+from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.providers.base import Provider, Providers
@@ -112,6 +113,8 @@ class ReconcileActivities:
         """
         async with auto_heartbeat(), self._locks.setdefault(request.provider_id, asyncio.Lock()):
             state = await self._observe(request)
+            if not request.dry_run:
+                await self._record_volumes(state)
             findings = detect_drift(
                 state.stored, list(state.resources.values()), remove_volumes=request.remove_volumes
             )
@@ -119,6 +122,17 @@ class ReconcileActivities:
             for _, group in groupby(findings, lambda finding: (finding.kind, finding.action)):
                 done += await asyncio.gather(*(self._resolve(state, finding) for finding in group))
             return ProviderDriftReport(provider_id=request.provider_id, findings=tuple(done))
+
+    async def _record_volumes(self, state: _PassState) -> None:
+        """Record the provider's volumes that no instance has reported, such as those from an earlier version."""
+        known = {(record.app, record.key) for record in await self._store.volumes.list()}
+        unknown = [
+            VolumeRecord(app=each.app, key=each.name, provider_id=state.request.provider_id)
+            for each in state.resources.values()
+            if each.kind == "volume" and not each.misnamed and (each.app, each.name) not in known
+        ]
+        if settled := [record for record in unknown if state.stored.is_settled(record.app)]:
+            await self._store.volumes.record(settled)
 
     async def _observe(self, request: ReconcileRequest) -> _PassState:
         """Read the provider, then the store.
@@ -209,6 +223,8 @@ class ReconcileActivities:
             case "remove":
                 resource = state.resources[finding.id]
                 await state.provider.remove_managed_object(resource, await self._fencing_epoch(state, finding.app))
+                if resource.kind == "volume" and not resource.misnamed:
+                    await self._store.volumes.delete(resource.app, state.request.provider_id, [resource.name])
             case "adopt" | "admit":
                 return await self._adopt(state, finding)
             case "forget":

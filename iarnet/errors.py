@@ -13,7 +13,7 @@ IarnetError
 ├── Forbidden 403
 ├── NotFound 404
 ├── Conflict 409
-│   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch
+│   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -174,6 +174,10 @@ class ChangeInProgress(Conflict):
 
 class PortTaken(Conflict):
     """The host port is already in use."""
+
+
+class VolumeUnavailable(Conflict):
+    """A component's data is on a provider that cannot be used now."""
 
 
 class SpecMismatch(Conflict):

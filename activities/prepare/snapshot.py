@@ -12,6 +12,7 @@ from iarnet.models.lease import HostPort
 from iarnet.models.plan import KeptInstance
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
+from iarnet.models.volume import VolumeRecord
 from iarnet.planning.gateway_ports import GatewayPortsDiff, assign_gateway_ports
 from iarnet.planning.route_resolution import RouteResolver
 from iarnet.providers.base import Providers
@@ -41,6 +42,7 @@ class AppStateSnapshot:
         admitted: Instances that the gateways route to, including suspended ones.
         suspended: Admitted instances that get no traffic until they are healthy again.
         routes: User-defined routes.
+        volumes: The application's volumes on all providers.
     """
 
     states: dict[str, ProviderState]
@@ -51,13 +53,17 @@ class AppStateSnapshot:
     admitted: frozenset[str]
     suspended: frozenset[str] = frozenset()
     routes: tuple[Route, ...] = ()
+    volumes: tuple[VolumeRecord, ...] = ()
+
+    @property
+    def active(self) -> set[str]:
+        """IDs of the active providers."""
+        return {s.info.id for s in self.states.values() if s.status == "active"}
 
     @property
     def unreachable(self) -> set[str]:
         """IDs of the inactive providers on which the application has instances."""
-        return {i.provider_id for i in self.actual} - {
-            s.info.id for s in self.states.values() if s.status == "active"
-        }
+        return {i.provider_id for i in self.actual} - self.active
 
     def untouched_components(self, scope: Collection[str] | None) -> set[str]:
         """Return the components that have instances and are outside `scope`. None means all are in scope."""
@@ -153,7 +159,9 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     Raises:
         NotFound: The application does not exist.
     """
-    app, states = await asyncio.gather(store.apps.get(name), _load_provider_states(store))
+    app, states, volumes = await asyncio.gather(
+        store.apps.get(name), _load_provider_states(store), store.volumes.list(name)
+    )
     actual, previous, last_epoch, services, endpoints, routes = await asyncio.gather(
         _list_instances(store, providers, owner, name, states),
         store.revisions.get(app.name, app.revision),
@@ -171,6 +179,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         admitted=frozenset(e.instance for e in endpoints if e.state in _ADMITTED_STATES),
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
         routes=tuple(routes),
+        volumes=tuple(volumes),
     )
 
 

@@ -25,6 +25,7 @@ from iarnet.errors import (
     NotFound,
     NothingToRun,
     PrerequisiteMissing,
+    VolumeUnavailable,
 )
 from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
@@ -45,7 +46,9 @@ _INVALID_INPUT_CODES = ("InvalidInput", "InvalidComponent")
     "/plan",
     operation_id="planApp",
     summary="Plan a deployment",
-    responses=error_responses(NotFound, NothingToRun, MissingVariable, InsufficientCapacity, PrerequisiteMissing),
+    responses=error_responses(
+        NotFound, NothingToRun, MissingVariable, InsufficientCapacity, VolumeUnavailable, PrerequisiteMissing
+    ),
 )
 async def plan_app(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: ChangeBody = ChangeBody()

@@ -7,10 +7,20 @@ image declares with `VOLUME` and the component does not. Each replica has its ow
 import hashlib
 import re
 
+from iarnet.models.base import Value
 from iarnet.models.component import Volume
 
 # The dots keep these names apart from those of declared volumes.
 _IMAGE_VOLUME_KEY = re.compile(r"([^/]+)/image\.(\d+)\..+")
+
+
+class VolumeRecord(Value):
+    """The location of a volume. `epoch` is that of the newest instance that mounted it, or 0 if unknown."""
+
+    app: str
+    key: str
+    provider_id: str
+    epoch: int = 0
 
 
 def build_volume_key(component: str, volume: Volume) -> str:

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
+from iarnet.models.volume import VolumeRecord
 
 
 def runtime_detected_value_notes(observed_values: Mapping[str, str]) -> list[str]:
@@ -40,6 +41,15 @@ def downtime_notes(operations: Sequence[Operation]) -> list[str]:
         )
         for op in operations
         if op.kind == "deploy" and not removed.keys().isdisjoint(op.after)
+    ]
+
+
+def undeleted_volume_notes(volumes: Iterable[VolumeRecord], reachable: Collection[str]) -> list[str]:
+    """Return a note for each volume that should be deleted but is not on a `reachable` provider."""
+    return [
+        f"volume {volume.key} is not deleted, because provider {volume.provider_id} is unavailable"
+        for volume in volumes
+        if volume.provider_id not in reachable
     ]
 
 

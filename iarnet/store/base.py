@@ -21,6 +21,7 @@ from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
+from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 
 Clock = Callable[[], datetime]
@@ -63,7 +64,7 @@ class AppRepository(Protocol):
         """Replace an app's Git source."""
 
     async def delete(self, name: str) -> None:
-        """Delete an app and all its records except events, deployments and secrets.
+        """Delete an app and all its records except events, deployments, volumes and secrets.
 
         A later app with the same name continues its deployment numbers and epochs.
         """
@@ -224,7 +225,7 @@ class InstanceRepository(Protocol):
         """Store an instance's observed state, unless it is from an older epoch or an earlier start.
 
         An instance without a record is ignored, so a late event cannot restore a deleted one. A completed job stays
-        completed after its container is removed.
+        completed after its container is removed. The instance's volumes are recorded in the same transaction.
         """
         ...
 
@@ -239,6 +240,22 @@ class InstanceRepository(Protocol):
 
         `provider_id` restricts this to one provider; during a migration, the same name exists on two.
         """
+        ...
+
+
+class VolumeRepository(Protocol):
+    """Storage of the provider of each volume. A record outlives its instances, its app and its provider."""
+
+    async def record(self, records: Collection[VolumeRecord]) -> None:
+        """Store records by app, key and provider. An existing record keeps the higher epoch."""
+        ...
+
+    async def delete(self, app: str, provider_id: str, keys: Collection[str]) -> None:
+        """Delete the records of an app's volumes on a provider. Unknown keys are ignored."""
+        ...
+
+    async def list(self, app: str | None = None) -> list[VolumeRecord]:
+        """Return the records, sorted by app, key and provider."""
         ...
 
 
@@ -480,6 +497,10 @@ class Store(Protocol):
     @property
     def instances(self) -> InstanceRepository:
         """Instance specs and states."""
+
+    @property
+    def volumes(self) -> VolumeRepository:
+        """Volume locations."""
 
     @property
     def providers(self) -> ProviderRepository:

@@ -8,12 +8,14 @@ from sqlalchemy import Connection, Row, bindparam, select, update
 
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.volume import VolumeRecord
 from iarnet.store.apps import app_not_found_error, read_app, stale_epoch_error
 from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
 from iarnet.store.ledger import activate_lease, release_leases
 from iarnet.store.statements import delete_rows, on_conflict_excluded_columns, select_rows, upsert_row
 from iarnet.store.tables import apps, instances
+from iarnet.store.volumes import record_volumes
 
 _ALL = select(instances).order_by(instances.c.name, instances.c.provider_id)
 _BY_NAMES = _ALL.where(instances.c.name.in_(bindparam("names")))
@@ -63,15 +65,21 @@ class SqlInstanceRepository:
     async def record(self, instance: Instance) -> None:
         """Update an existing row with the reported state, if that is newer."""
         parameters = {"instance_name": instance.name, "provider": instance.provider_id, "instance": instance}
+        volumes = [
+            VolumeRecord(app=instance.app, key=key, provider_id=instance.provider_id, epoch=instance.epoch)
+            for key in instance.volumes
+        ]
 
         def work(connection: Connection) -> None:
             if connection.execute(_RECORD_FIRST, parameters).rowcount:
+                record_volumes(connection, volumes)
                 return  # first report, nothing to compare
             row = select_rows(
                 connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
             ).one_or_none()
             if row and _should_record(instance, row, self._clock()):
                 connection.execute(_RECORD, parameters)
+                record_volumes(connection, volumes)
 
         await self._database.write(work)
 

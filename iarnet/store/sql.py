@@ -13,6 +13,7 @@ from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
 from iarnet.store.traffic import SqlTrafficRepository
+from iarnet.store.volumes import SqlVolumeRepository
 
 
 class SqlStore:
@@ -25,6 +26,7 @@ class SqlStore:
         self.revisions = SqlRevisionRepository(database, clock)
         self.events = SqlEventRepository(database, clock)
         self.instances = SqlInstanceRepository(database, clock)
+        self.volumes = SqlVolumeRepository(database)
         self.providers = SqlProviderRepository(database)
         self.ledger = SqlResourceLedger(database, clock)
         self.traffic = SqlTrafficRepository(database)

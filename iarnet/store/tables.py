@@ -141,6 +141,16 @@ instances = Table(
     Column("intended_at", UtcDateTime, nullable=False),
 )
 
+# No foreign key: volumes outlive their app unless its data is deleted.
+volumes = Table(
+    "volumes",
+    metadata,
+    Column("app", Text, primary_key=True),
+    Column("key", Text, primary_key=True),
+    Column("provider_id", Text, primary_key=True),
+    Column("epoch", BigInteger, nullable=False),
+)
+
 registrations = Table(
     "provider_registrations",
     metadata,

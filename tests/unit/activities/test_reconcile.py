@@ -387,3 +387,13 @@ async def test_deletes_secrets_after_last_volume(harness: ReconcileHarness) -> N
     assert await harness.secrets.names() == ["apps/never/db/password"], (
         "secrets of an application that never existed belong to a user"
     )
+
+
+async def test_records_existing_volumes_until_they_are_removed(harness: ReconcileHarness) -> None:
+    await harness.create_instance("gone", "db", recorded=False)
+    await harness.run(dry_run=True)
+    assert await harness.store.volumes.list() == []
+    await harness.run()
+    assert [(record.app, record.key) for record in await harness.store.volumes.list()] == [("gone", "db/data")]
+    await harness.run(remove_volumes=True)
+    assert await harness.store.volumes.list() == []

@@ -1,0 +1,48 @@
+"""The provider that holds a component's data."""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+
+from iarnet.errors import VolumeUnavailable
+from iarnet.models.component import Component
+from iarnet.models.placement import PlacementDemand
+from iarnet.models.volume import VolumeRecord, build_volume_key, parse_image_volume_key
+
+
+def is_volume_of(component: Component, key: str) -> bool:
+    """Return whether the component declares the volume, or one of its replicas had it as an image volume."""
+    if holder := parse_image_volume_key(key):
+        return holder[0] == component.name and holder[1] < component.replicas
+    return any(build_volume_key(component.name, volume) == key for volume in component.volumes)
+
+
+def pin_demands_to_data(
+    demands: Mapping[str, PlacementDemand],
+    components: Iterable[Component],
+    records: Sequence[VolumeRecord],
+    usable: Collection[str],
+) -> dict[str, PlacementDemand]:
+    """Return the demands by component name, each pinned to the provider that holds its volumes, if it has any.
+
+    If several providers do, the one where the component runs takes precedence, then the one that was used last.
+
+    Raises:
+        VolumeUnavailable: That provider is not in `usable`. On any other, the component would start without its data.
+    """
+    pinned = dict(demands)
+    for component in components:
+        demand = demands[component.name]
+        own = [record for record in records if is_volume_of(component, record.key)]
+        if not own:
+            continue
+        record = max([r for r in own if r.provider_id == demand.pinned] or own, key=lambda r: r.epoch)
+        if record.provider_id not in usable:
+            raise VolumeUnavailable(
+                f"The data of {component.name} (volume {record.key}) is on provider {record.provider_id}, which is "
+                "unavailable.",
+                where=record.provider_id,
+                component=component.name,
+                hint=f"Make {record.provider_id} available again; `iarnet providers ls` shows its status.",
+            )
+        reason = f"its volume {record.key} is there"
+        pinned[component.name] = demand.model_copy(update={"pinned": record.provider_id, "pinned_because": reason})
+    return pinned

@@ -1,0 +1,45 @@
+"""SQL storage of the location of each volume."""
+
+from collections.abc import Collection, Iterable
+
+from sqlalchemy import Connection, select
+
+from iarnet.models.volume import VolumeRecord
+from iarnet.store.database import Database
+from iarnet.store.statements import delete_rows, on_conflict_excluded_columns, select_rows, upsert_row
+from iarnet.store.tables import volumes
+
+_ALL = select(volumes).order_by(volumes.c.app, volumes.c["key"], volumes.c.provider_id)
+_NEWER = volumes.c.epoch < on_conflict_excluded_columns(volumes).epoch
+
+
+class SqlVolumeRepository:
+    """SQL implementation of `VolumeRepository`."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def record(self, records: Collection[VolumeRecord]) -> None:
+        """Upsert the records in one transaction."""
+        await self._database.write(lambda connection: record_volumes(connection, records))
+
+    async def delete(self, app: str, provider_id: str, keys: Collection[str]) -> None:
+        """Delete the rows in one transaction."""
+
+        def work(connection: Connection) -> None:
+            for key in keys:
+                delete_rows(connection, volumes, app=app, provider_id=provider_id, key=key)
+
+        await self._database.write(work)
+
+    async def list(self, app: str | None = None) -> list[VolumeRecord]:
+        """Read the records, ordered by app, key and provider."""
+        return await self._database.read(
+            lambda connection: [VolumeRecord(**row) for row in select_rows(connection, _ALL, app=app).mappings()]
+        )
+
+
+def record_volumes(connection: Connection, records: Iterable[VolumeRecord]) -> None:
+    """Insert the records, or raise the epochs of existing ones."""
+    for record in records:
+        upsert_row(connection, volumes, record.model_dump(exclude={"epoch"}), {"epoch": record.epoch}, where=_NEWER)
