@@ -23,6 +23,7 @@ from iarnet.gateway.base import Gateways
 from iarnet.models.app import App, AppEvent
 from iarnet.models.plan import ChangeCause
 from iarnet.models.reconciliation import (
+    DriftAction,
     DriftFinding,
     DriftOutcome,
     ManagedResource,
@@ -113,6 +114,8 @@ class ReconcileActivities:
         """
         async with auto_heartbeat(), self._locks.setdefault(request.provider_id, asyncio.Lock()):
             state = await self._observe(request)
+            if request.delete_volume:
+                return ProviderDriftReport(provider_id=request.provider_id, findings=await self._delete_volume(state))
             if not request.dry_run:
                 await self._record_volumes(state)
             findings = detect_drift(
@@ -122,6 +125,17 @@ class ReconcileActivities:
             for _, group in groupby(findings, lambda finding: (finding.kind, finding.action)):
                 done += await asyncio.gather(*(self._resolve(state, finding) for finding in group))
             return ProviderDriftReport(provider_id=request.provider_id, findings=tuple(done))
+
+    async def _delete_volume(self, state: _PassState) -> tuple[DriftFinding, ...]:
+        """Delete the requested volume, or only its record if the provider no longer has it."""
+        app, _, key = state.request.delete_volume.partition("/")
+        volumes = (each for each in state.resources.values() if each.kind == "volume" and not each.misnamed)
+        id = next((each.id for each in volumes if (each.app, each.name) == (app, key)), "")
+        action: DriftAction = "remove" if id else "forget"
+        finding = DriftFinding(kind="volume", name=key, app=app, id=id, action=action, reason="requested by a user")
+        if not state.stored.is_settled(app):
+            return (finding.model_copy(update={"outcome": "left", "problem": _APP_CHANGED_REASON}),)
+        return (await self._resolve(state, finding),)
 
     async def _record_volumes(self, state: _PassState) -> None:
         """Record the provider's volumes that no instance has reported, such as those from an earlier version."""
@@ -274,6 +288,8 @@ class ReconcileActivities:
             case "endpoint":
                 await self._gateways.get(provider_id).drain_endpoint(finding.name, 0.0)
                 await self._store.traffic.delete_endpoint(finding.name)
+            case "volume":
+                await self._store.volumes.delete(finding.app, provider_id, [finding.name])
             case "lease":
                 await self._store.ledger.release([finding.name])
             case "port":

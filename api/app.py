@@ -36,6 +36,7 @@ from api.routes import (
     runs,
     secrets,
     traffic_routes,
+    volumes,
     workflow_replay,
 )
 from api.routes.compat import application, resource
@@ -57,6 +58,7 @@ TAGS = [
     {"name": "events", "description": "Application event log"},
     {"name": "settings", "description": "Overrides that apply without a commit"},
     {"name": "secrets", "description": "Encrypted, write-only secrets"},
+    {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
     {"name": "node", "description": "Node identity, health and metrics"},
@@ -89,7 +91,7 @@ ROUTERS = (
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router),
     *_GATEWAY_ROUTERS,
-    *(ca.router, providers.router, reconciliation.router, secrets.router, workflow_replay.router),
+    *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
 )
 
 

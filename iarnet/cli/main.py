@@ -25,6 +25,7 @@ from iarnet.cli.commands import (
     reconcile,
     secrets,
     traffic,
+    volumes,
 )
 from iarnet.cli.exit_codes import EXIT_INTERRUPTED, exit_code_for
 from iarnet.cli.help import PlainHelpCommand, format_command_sections
@@ -38,7 +39,7 @@ GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--da
 _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "analyze", "plan", "retry", "rollback", "cancel"),
-    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "secrets"),
+    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "secrets", "volumes"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": ("up", "api", "worker", "providers", "reconcile", "doctor", "config", "version"),
@@ -198,6 +199,7 @@ def _build_app() -> typer.Typer:
             set=secrets.set_secret,
             rm=secrets.delete_secret,
         ),
+        _build_group("volumes", "List and delete volumes.", ls=volumes.list_volumes, rm=volumes.delete_volume),
         _build_group(
             "providers",
             "List and manage providers.",

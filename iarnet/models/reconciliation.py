@@ -67,6 +67,7 @@ class ReconcileRequest(WorkflowRequest):
     Attributes:
         dry_run: Only report the actions.
         remove_volumes: Also remove the volumes of deleted applications, including their data.
+        delete_volume: Delete this volume (`APP/COMPONENT/VOLUME`) with its data, and correct nothing else.
         max_passes: Maximum number of passes, 10 s apart, while a change or watch is still busy. With more than one,
             drift that a watch already knows of is initially left to that watch.
     """
@@ -74,6 +75,7 @@ class ReconcileRequest(WorkflowRequest):
     provider_id: str
     dry_run: bool = False
     remove_volumes: bool = False
+    delete_volume: str = ""
     max_passes: int = Field(default=1, ge=1, le=100)
 
 

@@ -41,7 +41,8 @@ def pin_demands_to_data(
                 "unavailable.",
                 where=record.provider_id,
                 component=component.name,
-                hint=f"Make {record.provider_id} available again; `iarnet providers ls` shows its status.",
+                hint=f"Restore {record.provider_id}. To give up the data instead, run `iarnet volumes rm "
+                f"{record.app}/{record.key} --force` and deploy again.",
             )
         reason = f"its volume {record.key} is there"
         pinned[component.name] = demand.model_copy(update={"pinned": record.provider_id, "pinned_because": reason})

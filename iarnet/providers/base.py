@@ -154,6 +154,10 @@ class Provider(Protocol):
         """
         ...
 
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Return the size in bytes of the owner's volumes, by `ManagedResource.id`. Unknown sizes are omitted."""
+        ...
+
     async def restart(self, name: str) -> Instance:
         """Restart an instance in place, keeping its name, spec and address. Raises `NotFound`."""
         ...

@@ -625,3 +625,13 @@ async def _next_event(events: asyncio.Queue[ProviderEvent], kind: str) -> Provid
         while (event := await events.get()).kind != kind:
             pass
     return event
+
+
+@pytest.mark.slow
+async def test_reports_and_measures_volumes(harness: ProviderHarness) -> None:
+    instance = await harness.provider.deploy(
+        instance_spec(harness, "db", volumes=(Volume(name="data", path="/data"),))
+    )
+    assert instance.volumes == ("db/data",)
+    [volume] = [each for each in await harness.provider.list_managed_objects(harness.owner) if each.kind == "volume"]
+    assert await harness.provider.measure_volumes(harness.owner) == {volume.id: 0}

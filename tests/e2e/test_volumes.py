@@ -1,5 +1,6 @@
 """Data survives every change until its deletion is requested."""
 
+import json
 from collections.abc import Iterator
 from io import BytesIO
 from pathlib import Path
@@ -11,6 +12,8 @@ from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import NodeProcess, until
+from tests.e2e.test_remote_provider import without_engine
+from tests.e2e.threaded_relay import run_relay
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
@@ -74,3 +77,66 @@ def test_image_volumes_survive_until_data_is_deleted(
 
     running.ok("delete", app, "--yes", "--delete-data")
     assert list_engine_objects(docker_url, app) == []
+
+
+def test_lists_volumes_and_deletes_only_unneeded_ones(
+    running: NodeProcess, repositories: Path, docker_url: str
+) -> None:
+    app = f"listed-{running.name}"
+    old = worker("old", volumes="{data: /data}")
+    db = worker("db", volumes="{data: /data}")
+    source = application(repositories / "listed", db, old)
+
+    def list_states() -> dict[str, str]:
+        found = running.api("GET", f"/api/v1/volumes?app={app}").json()["volumes"]
+        return {volume["component"]: volume["state"] for volume in found}
+
+    def refuse(name: str, *options: str) -> str:
+        return str(json.loads(running.cli("--json", "volumes", "rm", name, "--yes", *options).err)["error"]["code"])
+
+    running.ok("deploy", source.url, "--name", app)
+    source.replace("iarnet.yaml", old[1], "").commit()
+    running.ok("deploy", app)
+    rows = [line.split() for line in running.ok("volumes", "ls", app).out.splitlines()[1:]]
+    assert [(*row[:4], row[5]) for row in rows] == [
+        (f"{app}/db/data", app, "db", "local-docker", "in-use"),
+        (f"{app}/old/data", app, "old", "local-docker", "orphaned"),
+    ]
+    assert refuse(f"{app}/db/data", "--force") == "Conflict"
+    assert refuse(f"{app}/db/other") == refuse(f"{app}/old/data", "--provider", "other") == "NotFound"
+    assert refuse("data") == "InvalidInput"
+    running.ok("volumes", "rm", f"{app}/old/data", "--yes")
+
+    running.ok("stop", app)
+    assert list_states() == {"db": "idle"}
+    assert refuse(f"{app}/db/data") == "Conflict"
+    running.ok("delete", app, "--yes")
+    assert list_states() == {"db": "orphaned"}
+    running.ok("volumes", "rm", f"{app}/db/data", "--yes")
+    assert list_engine_objects(docker_url, app) == []
+    assert running.ok("volumes", "ls", app).out.strip() == "No volumes."
+
+
+def test_application_waits_for_its_data_until_it_is_given_up(
+    tmp_path: Path, repositories: Path, docker_url: str
+) -> None:
+    source = application(repositories / "pinned", worker("db", volumes="{data: /data}"))
+    with without_engine(tmp_path / "node", docker_url, "none") as node, run_relay(docker_url) as wire:
+
+        def wait_for(status: str) -> None:
+            until(lambda: node.api("GET", "/api/v1/apps/pinned").json()["status"] == status, f"it is {status}", 120)
+
+        node.ok("providers", "add", "box", f"tcp://127.0.0.1:{wire.port}", "--config-value", "insecure=true")
+        node.ok("deploy", source.url, "--name", "pinned")
+        before = node.instances("pinned")
+        wire.cut()
+        wait_for("degraded")
+        wire.restore()
+        wait_for("running")
+        assert node.instances("pinned") == before
+
+        wire.cut()
+        wait_for("degraded")
+        assert "VolumeUnavailable" in node.cli("volumes", "rm", "pinned/db/data", "--yes").err
+        node.ok("volumes", "rm", "pinned/db/data", "--yes", "--force")
+        assert node.ok("--json", "volumes", "ls").json == {"volumes": []}

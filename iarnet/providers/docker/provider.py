@@ -188,6 +188,12 @@ class DockerProvider:
             fault_injection.crash_if_fault_armed("volume.removed")
         self._fence.reset(app, epoch)
 
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Return the volume sizes that `docker system df` reports. The engine measures all objects for this."""
+        usage = await self._slow_engine.query(lambda c: c.df())
+        owned = (each for each in usage["Volumes"] or () if (each["Labels"] or {}).get(OWNER_LABEL) == owner)
+        return {each["Name"]: each["UsageData"]["Size"] for each in owned if each["UsageData"]["Size"] >= 0}
+
     async def restart(self, name: str) -> Instance:
         """Stop the instance's container and start it again."""
         async with self._lock(name):

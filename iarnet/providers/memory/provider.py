@@ -279,6 +279,11 @@ class MemoryProvider:
         elif (entry := self._entries.get(resource.name)) and entry.instance.id == resource.id:
             await self.remove(resource.name, epoch)
 
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Report every volume as empty."""
+        await self._step("measure_volumes")
+        return dict.fromkeys(self.volumes, 0) if self._owner in (owner, None) else {}
+
     async def restart(self, name: str) -> Instance:
         """Restart the instance, emitting `died` if it was running and then `started`."""
         await self._step("restart", name)

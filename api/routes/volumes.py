@@ -1,0 +1,94 @@
+"""Routes that list and delete volumes."""
+
+from fastapi import APIRouter
+
+from api.context import ApiContext
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.schemas.requests import PlainText
+from api.views.volumes import VolumeView, list_volume_views
+from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
+from iarnet.models.base import Value
+from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
+from iarnet.planning.drift import CHANGING_STATUSES
+
+router = APIRouter(prefix="/api/v1/volumes", tags=["volumes"])
+
+
+class VolumeList(Value):
+    """List of volumes."""
+
+    volumes: list[VolumeView]
+
+
+@router.get("", operation_id="listVolumes", summary="List volumes", responses=error_responses())
+async def list_volumes(context: ContextDep, app: PlainText = "") -> VolumeList:
+    """Return all volumes, or those of one application, including deleted applications."""
+    return VolumeList(volumes=await list_volume_views(context, app))
+
+
+@router.delete(
+    "/{app}/{component}/{volume}",
+    operation_id="deleteVolume",
+    summary="Delete a volume",
+    status_code=204,
+    responses=error_responses(NotFound, Conflict, ChangeInProgress, ProviderError, PrerequisiteMissing),
+)
+async def delete_volume(
+    app: PlainText,
+    component: PlainText,
+    volume: PlainText,
+    *,
+    context: ContextDep,
+    starter: StarterDep,
+    runs: RunsDep,
+    provider: PlainText = "",
+    force: bool = False,
+) -> None:
+    """Delete an orphaned volume with its data. `provider` is required if several providers have the volume.
+
+    With `force`, also delete an idle volume. If the provider is unavailable, `force` deletes only the record, so that
+    the component can start with an empty volume on another provider.
+    """
+    key = f"{component}/{volume}"
+    found = await _find_volume(context, app, key, provider)
+    if any(each.name == app and each.status in CHANGING_STATUSES for each in await context.store.apps.list()):
+        hint = f"Wait for it to end; follow it with `iarnet status {app}`."
+        raise ChangeInProgress(f"A change of {app} is in progress.", where=app, hint=hint)
+    states = await context.store.providers.list_states()
+    if not any(state.info.id == found.provider_id and state.status == "active" for state in states):
+        if not force:
+            raise VolumeUnavailable(
+                f"Volume {found.name} is on provider {found.provider_id}, which is unavailable.",
+                where=found.provider_id,
+                hint="Restore the provider, or add --force to give up the data and delete only the volume's record.",
+            )
+        await context.store.volumes.delete(app, found.provider_id, [key])
+        return
+    _require_unused(found, force)
+    run = await starter.reconcile(ReconcileRequest(provider_id=found.provider_id, delete_volume=found.name))
+    report: ProviderDriftReport = await runs.result(run.workflow_id, run.run_id, ProviderDriftReport)
+    if problems := [finding.problem for finding in report.findings if finding.outcome != "done"]:
+        hint = "Remove any container that mounts it, wait for the running change, and try again."
+        raise Conflict(f"Volume {found.name} was not deleted: {problems[0]}", where=found.name, hint=hint)
+
+
+async def _find_volume(context: ApiContext, app: str, key: str, provider: str) -> VolumeView:
+    name = f"{app}/{key}"
+    views = await list_volume_views(context, app, measure=False)
+    found = [view for view in views if view.name == name and provider in ("", view.provider_id)]
+    if not found:
+        raise NotFound(f"Volume {name!r} not found.", where=name, hint="List volumes with `iarnet volumes ls`.")
+    if len(found) > 1:
+        providers = ", ".join(view.provider_id for view in found)
+        raise Conflict(f"Volume {name} exists on {providers}.", where=name, hint="Choose one with --provider.")
+    return found[0]
+
+
+def _require_unused(volume: VolumeView, force: bool) -> None:
+    if volume.state == "in-use":
+        hint = f"Run `iarnet stop {volume.app}` first."
+        raise Conflict(f"Volume {volume.name} is in use.", where=volume.name, hint=hint)
+    if volume.state == "idle" and not force:
+        hint = f"Add --force to delete it anyway; {volume.component} then starts with an empty volume."
+        raise Conflict(f"{volume.app} needs volume {volume.name} when it starts.", where=volume.name, hint=hint)
