@@ -51,7 +51,11 @@ def test_image_volumes_survive_until_data_is_deleted(
 
     def read_starts() -> list[str]:
         containers = client.containers.list(filters={"label": f"iarnet.app={app}"})
-        return ["".join(c.exec_run(["cat", "/lib/store/data/starts"]).output.decode().split()) for c in containers]
+        try:
+            results = [each.exec_run(["cat", "/lib/store/data/starts"]) for each in containers]
+        except docker.errors.APIError:  # one is restarting
+            return []
+        return ["".join(result.output.decode().split()) for result in results]
 
     def expect_starts(starts: str) -> None:
         until(lambda: read_starts() == [starts] * 3, f"every instance has recorded {starts}")
