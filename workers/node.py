@@ -46,6 +46,7 @@ from iarnet.observability import logging
 from iarnet.providers.base import Provider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_docker_sockets
 from iarnet.runtime import fault_injection
+from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
@@ -138,8 +139,7 @@ async def run_node(
         if role != "worker":
             services = _create_api_context(settings, adapters, supervisor, connected, token)
             url = await stack.enter_async_context(run_api_server(settings, services))
-            settings.address_file.write_text(url)
-            stack.callback(settings.address_file.unlink, missing_ok=True)
+            stack.enter_context(publish_address(settings.address_file, url))
             await stack.enter_async_context(
                 run_grpc_server(settings, _create_project_resolver(settings, adapters), token)
             )

@@ -1,6 +1,6 @@
 """State shared by all commands: global options, settings and the API client."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -11,6 +11,7 @@ import typer
 from iarnet.cli.output import ConsoleOutput
 from iarnet.config.settings import LoadedSettings, Settings, load_settings
 from iarnet.errors import InvalidConfig, NodeUnreachable, Unauthorized
+from iarnet.runtime.address_file import read_live_address
 
 if TYPE_CHECKING:
     from iarnet.cli.client import ApiClient
@@ -54,7 +55,7 @@ class CliSession:
         from iarnet.cli.client import ApiClient
 
         explicit = self.server or self.environ.get("IARNET_SERVER")
-        local_address = self._read(self.settings.address_file)
+        local_address = self._read(self.settings.address_file, read_live_address)
         address = (explicit or local_address).rstrip("/")
         if not address:
             raise NodeUnreachable(
@@ -76,9 +77,9 @@ class CliSession:
             raise Unauthorized("The token file is readable by other users.", where=str(file), hint=hint)
         return self._read(file)
 
-    def _read(self, file: Path) -> str:
+    def _read(self, file: Path, read: Callable[[Path], str] = Path.read_text) -> str:
         try:
-            return file.read_text().strip()
+            return read(file).strip()
         except FileNotFoundError:
             return ""
         except OSError as error:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import errno
 import socket
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from fastapi import FastAPI
 
 _LOCALHOST_ADDRESSES = ("0.0.0.0", "::", "127.0.0.1", "::1")
+_OTHER_LOOPBACK = {"0.0.0.0": "::1", "127.0.0.1": "::1", "localhost": "::1", "::1": "127.0.0.1"}
 
 
 class _Server(uvicorn.Server):
@@ -36,7 +38,36 @@ async def run_api_server(settings: Settings, services: ApiContext) -> AsyncItera
     Raises:
         PortTaken: The listen address cannot be bound.
     """
-    listener = _bind_socket(settings.api_address)
+    with _bind_socket(settings.api_address) as listener:
+        port = listener.getsockname()[1]
+        with reserve_other_loopback(SocketAddress(settings.api_address.host, port)):
+            async with _serve_api(settings, services, listener) as url:
+                yield url
+
+
+@contextlib.contextmanager
+def reserve_other_loopback(address: SocketAddress) -> Iterator[None]:
+    """Bind the API's port on the other IP version's loopback address, without accepting connections.
+
+    Clients of `localhost` try both addresses, and would send the token to any user who listens on the other one.
+
+    Raises:
+        PortTaken: Another process has bound that address.
+    """
+    with contextlib.ExitStack() as stack:
+        if other := _OTHER_LOOPBACK.get(address.host):
+            try:
+                family = socket.AF_INET6 if ":" in other else socket.AF_INET
+                stack.enter_context(socket.socket(family)).bind((other, address.port))
+            except OSError as error:
+                # Any other error means that the host lacks this IP version.
+                if error.errno == errno.EADDRINUSE:
+                    raise _port_taken_error(SocketAddress(other, address.port), error) from error
+        yield
+
+
+@asynccontextmanager
+async def _serve_api(settings: Settings, services: ApiContext, listener: socket.socket) -> AsyncIterator[str]:
     app = await asyncio.to_thread(_create_app, services)
     tls = settings.tls
     config = uvicorn.Config(
@@ -89,11 +120,17 @@ def _bind_socket(address: SocketAddress) -> socket.socket:
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
         listener.bind((address.host, address.port))
+        # Until it listens, another socket with SO_REUSEADDR could take the port.
+        listener.listen()
     except OSError as error:
         listener.close()
-        raise PortTaken(
-            f"The API cannot listen on {address}: {error.strerror}.",
-            where="listen_addr",
-            hint="Free the port, or choose another one with --listen-addr :8084 or IARNET_LISTEN_ADDR=:8084.",
-        ) from error
+        raise _port_taken_error(address, error) from error
     return listener
+
+
+def _port_taken_error(address: SocketAddress, error: OSError) -> PortTaken:
+    return PortTaken(
+        f"The API cannot listen on {address}: {error.strerror}.",
+        where="listen_addr",
+        hint="Free the port, or choose another one with --listen-addr :8084 or IARNET_LISTEN_ADDR=:8084.",
+    )

@@ -16,6 +16,7 @@ import httpx
 import psutil
 
 from iarnet.errors import InvalidConfig
+from iarnet.runtime.address_file import read_live_address
 from workers.process.api_server import format_docs_url
 from workers.process.data_directory import require_data_format
 
@@ -120,7 +121,6 @@ def _start_node() -> subprocess.Popen[bytes]:
     STATE_DIR.chmod(0o700)
     LOG_FILE.touch()
     LOG_FILE.chmod(0o600)
-    (DATA_DIR / "address").unlink(missing_ok=True)
     with LOG_FILE.open("ab") as log:
         return subprocess.Popen(
             [IARNET_EXECUTABLE, "up"],
@@ -135,7 +135,7 @@ def _start_node() -> subprocess.Popen[bytes]:
 
 def _is_api_up() -> bool:
     try:
-        return httpx.get(f"{_read_data_file('address')}/api/health", timeout=2).is_success
+        return httpx.get(f"{_read_address()}/api/health", timeout=2).is_success
     except (httpx.HTTPError, httpx.InvalidURL, FileNotFoundError):
         return False
 
@@ -200,7 +200,7 @@ def _print_addresses(seconds: float) -> None:
             print(f"  {app['name']}/{component}:".ljust(24) + address)
         if runs and (run := app["deployment"]):
             print(f"  {app['name']}, last run:".ljust(24) + f"{runs}/{run['workflow_id']}/{run['run_id']}/timeline")
-    print(f"  {'API and docs:'.ljust(22)}{format_docs_url(_read_data_file('address'), _read_data_file('token'))}")
+    print(f"  {'API and docs:'.ljust(22)}{format_docs_url(_read_address(), _read_data_file('token'))}")
     print(f"  {'Temporal web UI:'.ljust(22)}{runs}")
     print(f"  {'Command line:'.ljust(22)}{CLI_COMMAND} --help")
     print(f"Finished in {seconds:.0f} s, including node startup. Run `make down` to stop.", flush=True)
@@ -208,7 +208,7 @@ def _print_addresses(seconds: float) -> None:
 
 def _api_get(path: str) -> Any:
     response = httpx.get(
-        f"{_read_data_file('address')}/api/v1/{path}",
+        f"{_read_address()}/api/v1/{path}",
         headers={"Authorization": f"Bearer {_read_data_file('token')}"},
         timeout=30,
     )
@@ -224,6 +224,10 @@ def _environment() -> dict[str, str]:
     """Return the node's environment. It allows `file://` URLs, because the example is a local repository."""
     overrides = {"IARNET_DATA_DIR": str(DATA_DIR), "IARNET_GIT__ALLOW_FILE": "true"}
     return {**os.environ, **overrides}
+
+
+def _read_address() -> str:
+    return read_live_address(DATA_DIR / "address")
 
 
 def _read_data_file(name: str) -> str:

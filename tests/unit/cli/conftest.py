@@ -37,6 +37,7 @@ from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, 
 from iarnet.models.workflow_io import ReplayReport
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from tests.stores import new_store
@@ -114,10 +115,10 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RunningNode]:
     thread = threading.Thread(target=lambda: asyncio.run(_serve(data_dir, found, started, end)))
     thread.start()
     assert started.wait(60)
-    (data_dir / "address").write_text(found[0])
     (data_dir / "token").touch(mode=0o600)
     (data_dir / "token").write_text(TOKEN)
-    yield RunningNode(found[0], data_dir, home)
+    with publish_address(data_dir / "address", found[0]):
+        yield RunningNode(found[0], data_dir, home)
     end.set()
     thread.join(30)
     structlog.reset_defaults()

@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 import threading
+from contextlib import nullcontext
 
 import httpx
 import pytest
@@ -15,6 +16,8 @@ from iarnet.cli.client import ApiClient
 from iarnet.cli.main import _program, app
 from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
+from iarnet.runtime.address_file import publish_address
+from workers.process.data_directory import lock_data_directory
 
 
 def document(result):
@@ -153,11 +156,25 @@ def test_local_token_is_not_sent_to_other_server(node):
     assert node.call("status", "shop", "--server", node.url).exit_code == 0
 
 
+@pytest.mark.parametrize("restarting", [False, True])
+def test_stale_address_is_not_contacted(node, tmp_path, restarting):
+    (tmp_path / "token").touch(mode=0o600)
+    (tmp_path / "token").write_text("correct-horse")
+    (tmp_path / "address").write_text(node.url)  # the server would accept the token
+    with lock_data_directory(tmp_path) if restarting else nullcontext():
+        stale = node.call("status", "shop", "--data-dir", str(tmp_path))
+        assert (stale.exit_code, "No local node is running" in stale.stderr) == (6, True)
+        named = node.call("status", "shop", "--data-dir", str(tmp_path), "--server", node.url, "--json")
+        assert (named.exit_code, error_json(named)["code"]) == (3, "Unauthorized")
+        with publish_address(tmp_path / "address", node.url):
+            assert node.call("status", "shop", "--data-dir", str(tmp_path)).exit_code == 0
+
+
 def test_rejects_world_readable_or_wrong_token(node, tmp_path):
-    (tmp_path / "address").write_text(node.url)
     (tmp_path / "token").write_text("correct-horse")
     (tmp_path / "token").chmod(0o644)
-    loose = node.call("status", "shop", "--data-dir", str(tmp_path))
+    with publish_address(tmp_path / "address", node.url):
+        loose = node.call("status", "shop", "--data-dir", str(tmp_path))
     assert (loose.exit_code, "chmod 600" in loose.stderr) == (3, True)
     wrong = node.call("status", "shop", "--json", IARNET_TOKEN="wrong")
     assert (wrong.exit_code, error_json(wrong)["code"]) == (3, "Unauthorized")

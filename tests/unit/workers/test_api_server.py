@@ -7,7 +7,8 @@ import sys
 import pytest
 
 from iarnet.config.sections import SocketAddress
-from workers.process.api_server import _bind_socket, format_docs_url
+from iarnet.errors import PortTaken
+from workers.process.api_server import _bind_socket, format_docs_url, reserve_other_loopback
 
 
 async def test_connections_have_tcp_nodelay() -> None:
@@ -29,3 +30,12 @@ def test_docs_url_includes_token_only_on_terminal(
 ) -> None:
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal)
     assert format_docs_url("http://here", "t") == expected
+
+
+def test_nobody_else_can_listen_on_the_other_loopback_address() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as stranger:
+        address = SocketAddress("::1", stranger.getsockname()[1])
+        with pytest.raises(PortTaken, match=r"127\.0\.0\.1"), reserve_other_loopback(address):
+            pass
+    with reserve_other_loopback(address), pytest.raises(OSError, match="in use"):
+        socket.create_server(("127.0.0.1", address.port))
