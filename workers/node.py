@@ -245,7 +245,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
     secrets = EncryptedSecretStore.open(store.secrets, settings.secrets.key_file)
     await secrets.check()
-    logging.configure_logging(settings.logging, secrets.redact)
+    token = data_directory.read_or_create_token(settings.token_file)
+    logging.configure_logging(settings.logging, secrets.redact, token)
     sources = analysis.create_source_store(
         settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree
     )

@@ -171,7 +171,8 @@ class LoggingSettings(Value):
     """Level, format and destination of the node's log."""
 
     level: Literal["debug", "info", "warning", "error"] = Field(
-        default="info", description="minimum log level: `debug`, `info`, `warning` or `error`"
+        default="info",
+        description="minimum log level: `debug`, `info`, `warning` or `error`; libraries never log below `info`",
     )
     format: Literal["json", "text"] = Field(default="json", description="`json`, or `text` for human-readable output")
     output: str = Field(default="stdout", min_length=1, description="`stdout`, `stderr` or the path of a file")

@@ -19,31 +19,36 @@ from iarnet.config.sections import LoggingSettings, LogRotationSettings
 
 RedactSecrets = Callable[[str], str]
 
+# `temporalio.workflow` is the logger of this project's workflow code.
+_OWN_LOGGERS = ("iarnet", "api", "activities", "workers", "workflows", "temporalio.workflow")
 _LIBRARIES = ("uvicorn", "uvicorn.error", "uvicorn.access", "temporalio", "asyncio")
 _VERBOSE_LIBRARIES = ("alembic", "httpx", "httpcore", "docker", "urllib3", "git", "sqlalchemy.engine", "aiosqlite")
 _QUERY_TOKEN = re.compile(r"([?&](?:access_)?token=)[^&\s\"']+", re.IGNORECASE)
 
 
-def configure_logging(settings: LoggingSettings, redact: RedactSecrets | None = None) -> None:
+def configure_logging(settings: LoggingSettings, redact: RedactSecrets | None = None, token: str = "") -> None:
     """Send structlog and standard library logs to the configured output. Calling it again reconfigures them.
 
-    `redact` is applied to every string, and tokens in query strings are always masked. Run uvicorn with
-    `log_config=None`, or it reinstalls its own handlers.
+    `redact` is applied to every string. The API `token` and tokens in query strings are masked. The level `debug`
+    applies only to IARNet's loggers, because libraries log headers, payloads and SQL parameters at that level. Run
+    uvicorn with `log_config=None`, or it reinstalls its own handlers.
     """
     handler = _create_handler(settings)
-    handler.setFormatter(_create_formatter(settings, handler, redact))
+    handler.setFormatter(_create_formatter(settings, handler, _Sanitizer(redact, token)))
     root = logging.getLogger()
     for old in [h for h in root.handlers if getattr(h, "installed_by_iarnet", False)]:
         root.removeHandler(old)
         old.close()
     handler.installed_by_iarnet = True  # type: ignore[attr-defined]
     root.addHandler(handler)
-    root.setLevel(settings.level.upper())
+    root.setLevel(logging.INFO if settings.level == "debug" else settings.level.upper())
+    for name in _OWN_LOGGERS:
+        logging.getLogger(name).setLevel(logging.DEBUG if settings.level == "debug" else logging.NOTSET)
     for name in _LIBRARIES:
         logging.getLogger(name).handlers.clear()
         logging.getLogger(name).propagate = True
     for name in _VERBOSE_LIBRARIES:
-        logging.getLogger(name).setLevel(logging.DEBUG if settings.level == "debug" else logging.WARNING)
+        logging.getLogger(name).setLevel(logging.WARNING)
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,
@@ -121,9 +126,7 @@ def _create_handler(settings: LoggingSettings) -> logging.Handler:
     return RotatingLogFileHandler(Path(settings.output).expanduser(), settings.rotation)
 
 
-def _create_formatter(
-    settings: LoggingSettings, handler: logging.Handler, redact: RedactSecrets | None
-) -> logging.Formatter:
+def _create_formatter(settings: LoggingSettings, handler: logging.Handler, sanitizer: Processor) -> logging.Formatter:
     stream = getattr(handler, "stream", None)
     colors = bool(stream and stream.isatty())
     renderer: Processor = (
@@ -139,7 +142,7 @@ def _create_formatter(
         processors=[
             structlog.stdlib.ProcessorFormatter.remove_processors_meta,
             structlog.processors.format_exc_info,
-            _Sanitizer(redact),
+            sanitizer,
             renderer,
         ],
     )
@@ -159,7 +162,8 @@ def _shared_processors() -> list[Processor]:
 class _Sanitizer:
     """Processor that redacts secrets and puts the time, level and event first."""
 
-    def __init__(self, redact: RedactSecrets | None) -> None:
+    def __init__(self, redact: RedactSecrets | None, token: str) -> None:
+        self._token = token
         self._redact = redact or (lambda text: text)
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
@@ -168,7 +172,8 @@ class _Sanitizer:
 
     def _sanitize(self, value: Any) -> Any:
         if isinstance(value, str):
-            return _QUERY_TOKEN.sub(r"\1***", self._redact(value))
+            text = value.replace(self._token, "***") if self._token else value
+            return _QUERY_TOKEN.sub(r"\1***", self._redact(text))
         if isinstance(value, dict):
             return {k: self._sanitize(v) for k, v in value.items()}
         if isinstance(value, (list, tuple)):

@@ -16,6 +16,7 @@ def _restore_logging():
     root = logging.getLogger()
     handlers, level = list(root.handlers), root.level
     yield
+    node_logging.configure_logging(LoggingSettings())
     for handler in [h for h in root.handlers if h not in handlers]:
         root.removeHandler(handler)
         handler.close()
@@ -72,6 +73,23 @@ def test_filters_by_level_and_can_be_reconfigured(tmp_path):
     structlog.get_logger().info("loud")
     assert first.read_text() == ""
     assert [line["event"] for line in lines(second)] == ["loud"]
+
+
+@pytest.mark.parametrize("library", ["uvicorn.error", "websockets.server", "sqlalchemy.engine", "temporalio", "new"])
+def test_debug_level_does_not_apply_to_libraries(tmp_path, library):
+    file = tmp_path / "node.log"
+    node_logging.configure_logging(LoggingSettings(output=str(file), level="debug"))
+    logging.getLogger(library).debug("< TEXT 'a command and its output'")
+    logging.getLogger("sqlalchemy.engine.Engine").info("INSERT INTO apps ('a value')")
+    structlog.get_logger("iarnet.gateway").debug("ours")
+    assert [line["event"] for line in lines(file)] == ["ours"]
+
+
+def test_masks_api_token(tmp_path):
+    file = tmp_path / "node.log"
+    node_logging.configure_logging(LoggingSettings(output=str(file)), token="correct-horse")
+    logging.getLogger("uvicorn.error").warning("invalid header: Bearer %s", "correct-horse")
+    assert [line["event"] for line in lines(file)] == ["invalid header: Bearer ***"]
 
 
 def test_text_format(tmp_path):
