@@ -64,6 +64,7 @@ class GitSourceStore:
 
     Args:
         directory: Holds the repositories. Nothing else may use it.
+        protected_directories: Directories that submodules must not refer to, in addition to `directory`.
         recall: Finds trees that another worker imported, which are then fetched on first read.
         ca_bundle: CA certificates for HTTPS.
         proxy: HTTP proxy. It resolves hostnames, so it also decides which hosts they may resolve to.
@@ -79,6 +80,7 @@ class GitSourceStore:
         allow_file: bool = False,
         allow_http: bool = False,
         allow_private_hosts: bool = False,
+        protected_directories: tuple[Path, ...] = (),
         limits: GitFetchLimits | None = None,
         secrets: SecretStore | None = None,
         recall: SourceLookup | None = None,
@@ -93,7 +95,11 @@ class GitSourceStore:
             path.mkdir(mode=0o700, parents=True, exist_ok=True)
         self._program = GitExecutableConfig(_find_program(git), shutil.which(ssh) or "", home, ca_bundle, proxy)
         self._remotes = GitRemoteConnector(
-            self._program, GitUrlPolicy(allow_file, allow_http, allow_private_hosts), keys, secrets
+            self._program,
+            GitUrlPolicy(allow_file, allow_http, allow_private_hosts),
+            keys,
+            secrets,
+            (self._directory, *protected_directories),
         )
         self._recall = recall
         self._locks: dict[str, asyncio.Lock] = {}
@@ -198,7 +204,7 @@ class GitSourceStore:
         for path, (sha, declared_url) in missing.items():
             try:
                 url = resolve_submodule_url(remote.url, declared_url)
-                async with self._remotes.open(url, self._remotes.credential_for(remote, url)) as inner:
+                async with remote.child_connector.open(url, self._remotes.credential_for(remote, url)) as inner:
                     await self._fetch_commit(repository, inner, "", sha)
                     fetched += [sha, *await self._fetch_submodules(repository, inner, sha, depth + 1)]
             except IarnetError as error:

@@ -2,13 +2,14 @@
 
 import base64
 import contextlib
+import ipaddress
 import os
 import re
 import tempfile
 from collections.abc import AsyncIterator, Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
 from iarnet.secrets.base import SecretStore, credential_secret_name
@@ -25,13 +26,15 @@ from iarnet.sources.git_errors import (
     is_unknown_git_object_error,
     not_a_repository_error,
 )
-from iarnet.sources.ssrf_guard import reject_private_addresses, resolve_repository_host
+from iarnet.sources.ssrf_guard import is_public_address, reject_private_addresses, resolve_repository_host
 from iarnet.sources.subprocess_runner import ProcessResult, run_process
 from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
 _MAX_ATTEMPTS = 4
 _LOCATION = re.compile(r"<= Recv header: location: (\S+)", re.IGNORECASE)
 _UPLOAD_PACK_SUFFIX = re.compile(r"/info/refs\?service=git-upload-pack$")
+# Git tries these suffixes when it opens a local repository.
+_REPOSITORY_SUFFIXES = ("", "/.git", ".git", ".git/.git")
 
 
 @dataclass(frozen=True)
@@ -47,13 +50,17 @@ class GitUrlPolicy:
 class GitRemoteConnector:
     """Opens remote repositories under a URL policy.
 
-    `keys` is a private directory for temporary SSH key files and `known_hosts`.
+    `keys` is a private directory for temporary SSH key files and `known_hosts`. `parent` is the repository that named
+    the URLs, as submodules or redirects, or None if the operator did. A URL that a repository names has no more
+    access than that repository, and none to `protected_directories`.
     """
 
     program: GitExecutableConfig
     policy: GitUrlPolicy
     keys: Path
     secrets: SecretStore | None
+    protected_directories: tuple[Path, ...] = ()
+    parent: "GitRemote | None" = None
 
     @contextlib.asynccontextmanager
     async def open(self, url: str, credential: str | None) -> AsyncIterator["GitRemote"]:
@@ -84,10 +91,48 @@ class GitRemoteConnector:
             with contextlib.suppress(ValueError):
                 reject_private_addresses(url.host, () if self.policy.private_hosts else (url.host,))
             return ()
-        return await resolve_repository_host(url.host, url.port, allow_private=self.policy.private_hosts)
+        addresses = await resolve_repository_host(url.host, url.port, allow_private=self.policy.private_hosts)
+        if self.parent and _are_public(self.parent.addresses) and not _are_public(addresses):
+            raise InvalidUrl(
+                f"A repository on a public host cannot refer to the private host {url.host}.",
+                where=url.host,
+                hint="Deploy a copy of the repository from a private host.",
+            )
+        return addresses
 
     def _parse(self, url: str) -> RepositoryUrl:
-        return parse_repository_url(url, allow_file=self.policy.file, allow_http=self.policy.http)
+        parsed = parse_repository_url(url, allow_file=self.policy.file, allow_http=self.policy.http)
+        if self.parent is None:
+            return parsed
+        if parsed.scheme == "http" and self.parent.url.scheme in ("https", "ssh"):
+            raise InvalidUrl(
+                "A repository that is fetched over an encrypted connection cannot refer to a plain HTTP URL.",
+                where=".gitmodules",
+                hint="Use an https URL.",
+            )
+        if parsed.scheme == "file" and self.parent.url.scheme != "file":
+            raise InvalidUrl(
+                "A remote repository cannot refer to a local one.",
+                where=".gitmodules",
+                hint="Push the submodule to a server and use that URL.",
+            )
+        if parsed.scheme == "file" and self._is_protected(parsed):
+            raise InvalidUrl(
+                "A repository cannot refer to the node's data directory.",
+                where=".gitmodules",
+                hint="Use the URL of the submodule's own repository.",
+            )
+        return parsed
+
+    def _is_protected(self, url: RepositoryUrl) -> bool:
+        path = unquote(url.text.removeprefix("file://"), errors="surrogateescape").rstrip("/")
+        if "@[" in path or "\0" in path:  # Git would take the part up to `]` for a host and open another path
+            return True
+        return any(
+            Path(os.path.realpath(path + suffix)).is_relative_to(directory.resolve())
+            for suffix in _REPOSITORY_SUFFIXES
+            for directory in self.protected_directories
+        )
 
     async def _load_credential(self, credential: str) -> str:
         if self.secrets is None:
@@ -114,6 +159,11 @@ class GitRemote:
     url: RepositoryUrl
     addresses: tuple[str, ...]
     access: _RemoteAuth
+
+    @property
+    def child_connector(self) -> GitRemoteConnector:
+        """The connector for URLs that this repository names."""
+        return replace(self.connector, parent=self)
 
     async def list_refs(self, *patterns: str) -> dict[str, str]:
         """Map the refs that end with one of `patterns` to their SHAs. `HEAD` is the default branch."""
@@ -198,12 +248,17 @@ class GitRemote:
         redirected = parse_repository_url(target, allow_http=self.connector.policy.http and self.url.scheme == "http")
         if redirected.scheme not in ("http", "https"):
             raise InvalidUrl("The server redirects to a URL that is not HTTP or HTTPS.", where=self._location())
-        self.url, self.addresses = redirected, await self.connector.resolve_host(redirected)
+        self.url, self.addresses = redirected, await self.child_connector.resolve_host(redirected)
 
     def _location(self) -> str:
         return (
             f"{self.url.host or 'file'}:{self.url.path.lstrip('/')}" if self.url.scheme != "file" else self.url.path
         )
+
+
+def _are_public(addresses: tuple[str, ...]) -> bool:
+    """Return whether there are addresses and all of them are public."""
+    return bool(addresses) and all(is_public_address(ipaddress.ip_address(each.split("%")[0])) for each in addresses)
 
 
 def _authorization(url: RepositoryUrl, secret: str) -> GitConfig:

@@ -38,6 +38,8 @@ from iarnet.errors import (
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitFetchLimits, GitSourceStore
+from iarnet.sources.git_env import GitExecutableConfig
+from iarnet.sources.remote import GitRemoteConnector, GitUrlPolicy
 
 TOKEN = "ghp_verysecret1234567890"
 
@@ -716,6 +718,55 @@ async def test_a_token_goes_to_submodules_of_the_same_origin_only(
     assert (tree.read("near/near.txt"), tree.read("far/far.txt")) == (b"near", b"far")
     tree.close()
     assert {auth for _, auth in other_server.requests} == {None}
+
+
+def add_submodule(parent: Repo, url: str, commit: str) -> None:
+    parent.put(".gitmodules", f'[submodule "lib"]\n\tpath = lib\n\turl = {url}\n')
+    parent.git("add", "-A")
+    parent.git("update-index", "--add", "--cacheinfo", f"160000,{commit},lib")
+    parent.git("commit", "-q", "-m", "submodule")
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "file://{root}/sources/other.git",
+        "../sources/other",
+        "file://{root}/%73ources/other.git",
+        "file:///a@[b]{root}/sources/other.git",
+        "{root}/link",
+    ],
+)
+async def test_submodule_cannot_read_another_application(
+    sources: GitSourceStore, repo: Repo, tmp_path: Path, url: str
+) -> None:
+    commit, _ = await import_commit(sources, repo.url, app="other")
+    (tmp_path / "link.git").symlink_to(tmp_path / "sources/other.git")
+    parent = Repo(tmp_path / "parent")
+    add_submodule(parent, url.format(root=tmp_path), commit)
+    with pytest.raises(InvalidUrl, match=r"Submodule lib: .* data directory"):
+        await import_commit(sources, parent.url)
+
+
+async def test_remote_repository_cannot_have_local_submodule(
+    tmp_path: Path, git_server: GitHttpServer, repo: Repo
+) -> None:
+    add_submodule(Repo(tmp_path / "parent"), repo.url, repo.commit())
+    with pytest.raises(InvalidUrl, match="cannot refer to a local one"):
+        await import_commit(permissive_store(tmp_path, allow_file=True), f"{git_server.url}/parent/.git")
+
+
+@pytest.mark.parametrize(
+    ("child", "problem"), [("http://1.1.1.1/a.git", "plain HTTP"), ("https://127.0.0.1/a.git", "private host")]
+)
+async def test_public_https_repository_does_not_inherit_operator_permissions(
+    tmp_path: Path, child: str, problem: str
+) -> None:
+    program = GitExecutableConfig("git", "", tmp_path, None, None)
+    connector = GitRemoteConnector(program, GitUrlPolicy(file=True, http=True, private_hosts=True), tmp_path, None)
+    async with connector.open(child, None), connector.open("https://1.1.1.1/parent.git", None) as parent:
+        with pytest.raises(InvalidUrl, match=problem):
+            await parent.child_connector.open(child, None).__aenter__()
 
 
 async def test_a_fetch_after_a_crash(sources: GitSourceStore, repo: Repo, tmp_path: Path) -> None:

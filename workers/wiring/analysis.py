@@ -24,6 +24,7 @@ def create_source_store(
         allow_file=git.allow_file,
         allow_http=git.allow_http,
         allow_private_hosts=git.allow_private_hosts,
+        protected_directories=(settings.data_dir, settings.workspace_dir),
         limits=GitFetchLimits(git.max_bytes, git.max_files, git.timeout_s),
         secrets=secrets,
         recall=recall,
