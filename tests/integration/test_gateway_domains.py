@@ -161,6 +161,20 @@ async def test_old_tls_is_refused(domains_env: DomainHarness) -> None:
                 await domains_env.connect(context=context)
 
 
+async def test_tls_1_2_offers_only_ecdhe_with_aead(domains_env: DomainHarness) -> None:
+    await domains_env.add()
+    context = SIGNER.context()
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    for allowed in ("ECDHE+AESGCM+AES128", "ECDHE+AESGCM+AES256", "ECDHE+CHACHA20"):
+        context.set_ciphers(allowed)
+        _, writer = await domains_env.connect(context=context)
+        writer.close()
+    for others in ("ALL:!AESGCM:!CHACHA20", "ALL:!ECDHE"):
+        context.set_ciphers(f"{others}:@SECLEVEL=0")
+        with pytest.raises((ssl.SSLError, ConnectionError)):
+            await domains_env.connect(context=context)
+
+
 async def test_certificate_renewal_keeps_connections(domains_env: DomainHarness) -> None:
     await domains_env.harness.replica()
     await domains_env.add()

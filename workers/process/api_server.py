@@ -77,6 +77,7 @@ async def _serve_api(settings: Settings, services: ApiContext, listener: socket.
         lifespan="off",
         ws=cast("type[asyncio.Protocol]", _create_websocket_protocol),
         timeout_graceful_shutdown=2,
+        ssl_ciphers="ECDHE+AESGCM:ECDHE+CHACHA20",
         ssl_certfile=str(tls.cert_file) if tls.enabled else None,
         ssl_keyfile=str(tls.key_file) if tls.enabled else None,
     )

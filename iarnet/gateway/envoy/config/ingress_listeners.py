@@ -36,6 +36,12 @@ HTTP_INGRESS, HTTPS_INGRESS = "@http", "@https"
 TLS_HANDSHAKE_TIMEOUT_S = 15
 
 _FALSE = {"value": False}
+# ECDHE with AEAD only, whatever the Envoy build defaults to. All TLS 1.3 suites qualify.
+_TLS_1_2_CIPHER_SUITES = [
+    f"ECDHE-{key}-{cipher}"
+    for cipher in ("AES128-GCM-SHA256", "CHACHA20-POLY1305", "AES256-GCM-SHA384")
+    for key in ("ECDSA", "RSA")
+]
 
 
 @dataclass(frozen=True)
@@ -121,7 +127,7 @@ def _tls_filter_chain(host: str, name: str, ingress: IngressConfig) -> dict[str,
     certificate = {"name": name, "sds_config": {"ads": {}, "resource_api_version": "V3"}}
     tls = DownstreamTlsContext(
         common_tls_context={
-            "tls_params": {"tls_minimum_protocol_version": "TLSv1_2"},
+            "tls_params": {"tls_minimum_protocol_version": "TLSv1_2", "cipher_suites": _TLS_1_2_CIPHER_SUITES},
             "tls_certificate_sds_secret_configs": [certificate],
             "alpn_protocols": ["h2", "http/1.1"],
         }
