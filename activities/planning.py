@@ -55,6 +55,7 @@ from iarnet.planning.resource_demands import (
     selection_lease,
     without_own_reservations,
 )
+from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -220,6 +221,7 @@ class PlanningActivities:
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),
                 *privilege_notes(revision.components),
+                *describe_clamped_values(revision.components),
                 *downtime_notes(operations),
                 *port_handover_notes(operations),
                 *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),

@@ -11,6 +11,7 @@ from iarnet.models.edge import Edge
 from iarnet.models.image import is_locally_built
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.planning.public_urls import rewrite_public_urls
+from iarnet.planning.workload_bounds import clamp_health_check, clamp_ulimits
 from iarnet.secrets.base import app_secret_prefix
 
 _SecretUser = TypeVar("_SecretUser", EnvVar, ContainerFile)
@@ -149,14 +150,14 @@ def build_instance_specs(
             ports=_bindings(component, own_ports if replica == 0 else {}),
             volumes=component.volumes,
             resources=component.resources,
-            health=component.health,
+            health=clamp_health_check(component.health),
             user=component.user,
             capabilities=_capabilities(component),
             working_dir=component.working_dir,
             aliases=(component.name, *(alias for alias in component.aliases if not is_ipv4_address(alias))),
             gateway_hosts=dict(sorted((aliases | dict(served)).items())),
             files=component.files,
-            container=component.container,
+            container=clamp_ulimits(component.container),
         )
         for replica in range(component.replicas)
     ]

@@ -15,6 +15,7 @@ from iarnet.planning.port_handover import (
     filter_in_dependency_order,
     transitive_dependencies,
 )
+from iarnet.planning.workload_bounds import clamp_health_check
 
 MAX_GATEWAY_ADDRESSES = 16
 """Limit per application and provider. Each address needs an engine network, and a host supports only so many."""
@@ -198,7 +199,7 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
 
 def _health_check_for(component: Component, port: Port) -> HealthCheck | None:
     """Return the component's health check if it probes this port."""
-    check = component.health
+    check = clamp_health_check(component.health)
     if check is None or check.type not in ("http", "grpc", "tcp"):
         return None
     probed_port = check.port or next((p.port for p in component.ports if p.transport == "tcp"), None)

@@ -6,8 +6,8 @@ import pytest
 
 from iarnet.errors import MissingVariable
 from iarnet.models.app import Revision
-from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
-from iarnet.models.container import ContainerFile, ContainerOptions
+from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, HealthCheck
+from iarnet.models.container import ContainerFile, ContainerOptions, Ulimit
 from iarnet.models.instance import InstanceSpec
 from iarnet.planning.desired_state import (
     build_instance_specs,
@@ -15,6 +15,7 @@ from iarnet.planning.desired_state import (
     validate_component,
     with_build_args,
 )
+from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.docker.container_spec import rewrite_fixed_addresses
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
@@ -94,3 +95,32 @@ def test_declared_build_arg_gets_variable_value() -> None:
     ).build
     assert build
     assert build.args == {"SHOP_API_KEY": "given"}
+
+
+@pytest.mark.parametrize(
+    ("field", "declared", "used", "note"),
+    [
+        ("interval_s", 0.001, 1, "interval is out of range; using 1s"),
+        ("interval_s", 1e300, 86_400, "interval is out of range; using 86400s"),
+        ("timeout_s", 1e-9, 0.1, "timeout is out of range; using 0.1s"),
+        ("start_period_s", float("inf"), 86_400, "start_period is out of range; using 86400s"),
+        ("retries", 2**40, 10_000, "retries is out of range; using 10000"),
+    ],
+)
+def test_health_check_numbers_are_bounded(field: str, declared: float, used: float, note: str) -> None:
+    db = DB.model_copy(update={"health": HealthCheck.model_validate({field: declared})})
+    assert specs(db)["db"].health == HealthCheck.model_validate({field: used})
+    assert describe_clamped_values([db]) == [f"db.health.{note}"]
+
+
+def test_ulimits_are_bounded() -> None:
+    unlimited = Ulimit(soft=-1, hard=-1)
+    declared = {"nofile": Ulimit(soft=1024, hard=-1), "nice": Ulimit(soft=40, hard=40), "rtprio": unlimited}
+    db = DB.model_copy(update={"container": ContainerOptions(ulimits=declared | {"memlock": unlimited})})
+    assert specs(db)["db"].container.ulimits == {
+        "nofile": Ulimit(soft=1024, hard=1_048_576),
+        "nice": Ulimit(soft=0, hard=0),
+        "rtprio": Ulimit(soft=0, hard=0),
+        "memlock": unlimited,
+    }
+    assert [note.split()[2] for note in describe_clamped_values([db])] == list(declared)

@@ -73,6 +73,12 @@ def test_limits_apply_to_each_port() -> None:
     ] * 2
 
 
+def test_gateway_checks_at_most_once_per_second() -> None:
+    web = component("web", Port(port=80)).model_copy(update={"health": HealthCheck(interval_s=0.001)})
+    found, _ = assign_gateway_ports([web], {}, [], 1)
+    assert [port.health for port in found] == [HealthCheck(interval_s=1)]
+
+
 def test_changed_health_check_updates_listener() -> None:
     changed = WEB.model_copy(update={"health": HealthCheck(path="/health")})
     plan = add_gateway_listener_operations([], {"p": GatewayPortsDiff(before=(WEB,), after=(changed,))})
