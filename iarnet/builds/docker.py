@@ -24,13 +24,13 @@ from iarnet.builds.errors import build_failed_error, build_rejected_error, docke
 from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except
 from iarnet.builds.image_tags import hash_build_inputs, image_name
 from iarnet.docker_engine.client import connect_docker_engine
-from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
+from iarnet.docker_engine.image_ownership import APP_LABEL, find_image_access_problem
+from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.observability.tracing import trace_methods
 from iarnet.sources.base import SourceStore, SourceTree
 
-APP_LABEL = "iarnet.app"
 _CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS"
 """The build argument that namespaces cache mounts, so that they are shared only within an application."""
 
@@ -162,6 +162,7 @@ class DockerBuilder:
 
     async def _build(self, request: BuildRequest, log: BuildLog) -> None:
         dockerfile, ignore = await self._prepare_dockerfile(request)
+        await self._require_image_access(request, (*dockerfile.bases, *dockerfile.copy_sources))
         await self._pull_base_images(dockerfile.bases, log)
         with tempfile.TemporaryFile() as context:
             await self._write_context(request, dockerfile, ignore, context)
@@ -187,6 +188,25 @@ class DockerBuilder:
             "network_mode": self._network,
             "labels": {APP_LABEL: request.app},
         }
+
+    async def _require_image_access(self, request: BuildRequest, images: Iterable[str]) -> None:
+        for image in images:
+            try:
+                problem = find_image_access_problem(request.app, image, await self._inspect(image))
+            except ProviderRefused:
+                problem = f"{image} is not a valid image name."
+            if problem:
+                raise BuildFailed(
+                    f"The Dockerfile cannot use an image: {problem}",
+                    where=dockerfile_location(request),
+                    hint="Use the name of an image from a registry.",
+                    component=request.component,
+                )
+
+    async def _query_platform(self) -> tuple[str, str]:
+        async with connect_docker_engine(self._url) as engine:
+            version = await engine.query(lambda c: c.version())
+        return version["Os"], version["Arch"]
 
     async def _pull_base_images(self, images: Iterable[str], log: BuildLog) -> None:
         """Pull missing base images. BuildKit would query the registry at every build, without credentials.
@@ -217,9 +237,9 @@ class DockerBuilder:
         text, ignore = await asyncio.to_thread(_read_dockerfile, tree, request)
         preamble = DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None
         args = self._args | request.build.args
-        where = dockerfile_location(request)
+        where, platform = dockerfile_location(request), await self._query_platform()
         return adapt_dockerfile_for_engine(
-            text, where=where, args=args, base_images=self._base_images, preamble=preamble
+            text, where=where, args=args, base_images=self._base_images, preamble=preamble, platform=platform
         ), ignore
 
     async def _write_context(

@@ -1,8 +1,8 @@
 """Rewriting of Dockerfiles for the BuildKit version built into an engine. Pure.
 
 Engines from before 2023 support neither `--link`, which is only an optimization and is dropped, nor heredocs, so a
-`RUN` with a heredoc becomes an ordinary `RUN`. Everything else is unchanged, and the engine reports what it doesn't
-support.
+`RUN` with a heredoc becomes an ordinary `RUN`. Variables in `FROM` are expanded here, so that the engine uses exactly
+the image that was checked. Everything else is unchanged, and the engine reports what it doesn't support.
 """
 
 import csv
@@ -32,7 +32,8 @@ _SYNTAX = re.compile(
     r"#\s{0,9}syntax\s{0,9}=\s{0,9}(?:docker\.io/)?docker/dockerfile(?::1[.\d]{0,9})?\s{0,9}", re.IGNORECASE
 )
 _DIRECTIVE = re.compile(r"#\s{0,9}\w{1,20}\s{0,9}=")
-_VARIABLE = re.compile(r"\$(?:\{(?P<braced>\w+)(?::-(?P<default>[^}]{0,4096}+))?\}|(?P<plain>\w+))")
+_VARIABLE = re.compile(r"\$(?:\{(?P<braced>\w+)(?:(?P<operator>:?[-+])(?P<word>[^}]{0,4096}+))?\}|(?P<plain>\w+))")
+_LITERAL_IMAGE = re.compile(r"[\w\[][\w.:/@\[\]-]*", re.ASCII)
 _LINE = re.compile(r"line (\d+)")
 # The maximum length of an image name, and the total size that nested ARG references may expand to.
 _MAX_LENGTH, _EXPANSION_BUDGET = 4096, 1 << 16
@@ -46,11 +47,13 @@ class AdaptedDockerfile:
         text: The rewritten Dockerfile.
         declared: Names of the build arguments that it declares.
         bases: Base images that the engine needs, with overrides applied.
+        copy_sources: Images that `COPY --from` and `RUN --mount` read, with overrides applied.
     """
 
     text: str
     declared: frozenset[str]
     bases: tuple[str, ...]
+    copy_sources: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -74,13 +77,16 @@ def adapt_dockerfile_for_engine(
     args: Mapping[str, str],
     base_images: Mapping[str, str],
     preamble: DockerfileStagePreamble | None = None,
+    platform: tuple[str, str] = ("linux", "amd64"),
 ) -> AdaptedDockerfile:
     """Rewrite a Dockerfile for the engine, apply base image overrides and start each stage with `preamble`.
+
+    `platform` is the engine's operating system and architecture, which define variables such as `TARGETARCH`.
 
     Raises:
         BuildFailed: The Dockerfile is invalid, exceeds a limit or uses another application's image.
     """
-    adapter = _Adapter(where, args, base_images, preamble)
+    adapter = _Adapter(where, args, base_images, preamble, platform)
     lines = _without_syntax(text.splitlines())
     for command in _parse(text, where):
         first, last = command.start_line - 1, command.end_line
@@ -91,7 +97,10 @@ def adapt_dockerfile_for_engine(
             changed = new.split("\n")
             lines[first:last] = changed if len(changed) == last - first else [new, *[""] * (last - first - 1)]
     return AdaptedDockerfile(
-        "\n".join(lines) + "\n", frozenset(adapter.declared), tuple(dict.fromkeys(adapter.bases))
+        "\n".join(lines) + "\n",
+        frozenset(adapter.declared),
+        tuple(dict.fromkeys(adapter.bases)),
+        adapter.copy_sources,
     )
 
 
@@ -135,13 +144,21 @@ class _Adapter:
         args: Mapping[str, str],
         base_images: Mapping[str, str],
         preamble: DockerfileStagePreamble | None,
+        platform: tuple[str, str],
     ) -> None:
         self._where, self._args, self._base_images, self._preamble = where, args, base_images, preamble
-        self._global_args: dict[str, str] = {}
+        values = {"OS": platform[0], "ARCH": platform[1], "PLATFORM": "/".join(platform)}
+        self._global_args = {side + name: value for side in ("BUILD", "TARGET") for name, value in values.items()}
+        self._sources: dict[str, str] = {}
         self._expansion_budget, self._line = _EXPANSION_BUDGET, 0
         self._stages: set[str] = set()
         self.declared: set[str] = set()
         self.bases: list[str] = []
+
+    @property
+    def copy_sources(self) -> tuple[str, ...]:
+        """The images that `--from` options name. Such an option may also name a later stage."""
+        return tuple(image for name, image in self._sources.items() if name and name.lower() not in self._stages)
 
     def adapt(self, command: "Command", raw: str) -> str:
         kind, self._line = command.cmd.lower(), command.start_line
@@ -149,7 +166,7 @@ class _Adapter:
         if kind == "arg":
             self._declare(command.value)
         elif kind == "from":
-            return self._stage(command.value, text)
+            return self._stage(command, text)
         elif kind == "copy":
             return self._copy(command.flags, text)
         elif kind == "run":
@@ -166,18 +183,36 @@ class _Adapter:
         return text
 
     def _declare(self, words: tuple[str, ...]) -> None:
-        for name, _, default in (word.partition("=") for word in words):
+        for name, has_default, default in (word.partition("=") for word in words):
             self.declared.add(name)
-            if not self._stages:
-                self._global_args[name] = self._args.get(name) or self._expand(default.strip("\"'"))
+            if self._stages:
+                continue
+            if name in self._args:
+                self._global_args[name] = self._args[name]
+            elif has_default:
+                self._global_args[name] = self._expand(default.strip("\"'"))
 
-    def _stage(self, words: tuple[str, ...], text: str) -> str:
-        image = self._expand(words[0])
+    def _stage(self, command: "Command", text: str) -> str:
+        words: tuple[str, ...] = command.value or ("",)
+        image = self._expand(re.sub("[\"']", "", words[0]))
+        if any(re.search(r"[\s\"'\\]", flag) for flag in command.flags):  # written back, it could change the image
+            raise BuildFailed(
+                "A FROM option contains whitespace, a quote or a backslash.",
+                where=f"{self._where}:{self._line}",
+                hint="Remove it.",
+            )
+        if not _LITERAL_IMAGE.fullmatch(image):
+            raise BuildFailed(
+                f"FROM expands to {image[:100]!r}, which is not an image name.",
+                where=f"{self._where}:{self._line}",
+                hint="Give each variable a value, and use only $NAME, ${NAME:-default} or ${NAME:+value}, unnested.",
+            )
         is_external = image.lower() not in self._stages and image != "scratch"
         if is_external:
-            base = self._base(image)
-            text = text if base == image else text.replace(words[0], base, 1)
-            self.bases.append(base)
+            image = self._base(image)
+            self.bases.append(image)
+        if image != words[0]:
+            text = " ".join(("FROM", *command.flags, image, *words[1:]))
         named = len(words) == 3 and words[1].lower() == "as"
         self._stages.add(words[2].lower() if named else f"#{len(self._stages)}")
         return f"{text}\n{self._preamble.text(copy=is_external)}" if self._preamble else text
@@ -188,7 +223,10 @@ class _Adapter:
 
     def _source(self, name: str) -> str:
         """Resolve a `--from` value, which is a stage or an image."""
-        return name if name.isdigit() or name.lower() in self._stages else self._base(name)
+        if name.isdigit() or name.lower() in self._stages:
+            return name
+        self._sources[name] = self._base(name)
+        return self._sources[name]
 
     def _base(self, image: str) -> str:
         if is_locally_built(image):
@@ -203,7 +241,12 @@ class _Adapter:
         """Expand ARG references within a size budget; nested references could otherwise exhaust memory."""
 
         def value(match: re.Match[str]) -> str:
-            expansion = self._global_args.get(match["braced"] or match["plain"]) or match["default"] or ""
+            current, operator = self._global_args.get(match["braced"] or match["plain"]), match["operator"] or ""
+            is_set = bool(current) if operator.startswith(":") else current is not None
+            if operator.endswith("+"):
+                expansion = _VARIABLE.sub(value, match["word"]) if is_set else ""
+            else:
+                expansion = (current or "") if is_set else _VARIABLE.sub(value, match["word"] or "")
             self._expansion_budget -= len(expansion)
             if self._expansion_budget < 0:
                 raise self._too_long_error()

@@ -8,7 +8,7 @@ import subprocess
 import tarfile
 import uuid
 from collections.abc import AsyncIterator, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -19,12 +19,13 @@ import pytest
 import pytest_asyncio
 
 from iarnet.builds.docker import DockerBuilder
-from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable, ProviderUnavailable
+from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
 from iarnet.sources.git import GitSourceStore
 from tests.conftest import skip_missing
+from tests.contract.provider_harness import docker_harness, instance_spec
 
 pytestmark = pytest.mark.docker
 
@@ -107,6 +108,29 @@ async def shop(tmp_path: Path, engine: docker.APIClient) -> AsyncIterator[BuildF
     yield test_app
     await test_app.builder().remove_images(app)
     assert not test_app.images()
+
+
+async def test_image_of_another_application_is_refused_under_any_name(shop: BuildFixture) -> None:
+    shop.write_file("Dockerfile", f"ARG B=unused\nFROM ${{B:-{BASE}}} AS on-linux\nFROM on-$TARGETOS\n")
+    built = await shop.build(dockerfile="Dockerfile", args={"B": ""})
+    alias = f"{shop.app}-alias"
+    shop.engine.tag(built.image, alias)
+    other = replace(shop, app=f"{shop.app}-other")
+    for text in (
+        f"FROM {alias}",
+        f"FROM {BASE}\nCOPY --from={alias} /bin /x",
+        f"FROM {BASE}\nRUN --mount=from={alias},target=/x true",
+        f"ARG B={BASE}\nFROM ${{B:-{built.image}}}",
+    ):
+        other.write_file("Dockerfile", text)
+        with pytest.raises(BuildFailed, match="is private to it"):
+            await other.build(dockerfile="Dockerfile", args={"B": ""})
+    async with docker_harness() as harness:
+        image_id = built.digest.removeprefix("sha256:")
+        for image in (alias, built.digest, image_id[:10]):
+            with pytest.raises(ProviderRefused, match=r"is private to it|is an image ID") as error:
+                await harness.provider.deploy(instance_spec(harness, image=image))
+            assert error.value.where == "web.image"
 
 
 # Failed builds.

@@ -9,6 +9,7 @@ from weakref import WeakValueDictionary
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.docker_engine.errors import is_container_start_failure, parse_conflicting_port
+from iarnet.docker_engine.image_ownership import find_image_access_problem
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -308,6 +309,7 @@ class DockerProvider:
             return None
 
     async def _create(self, spec: InstanceSpec) -> Instance:
+        await self._require_image_access(spec)
         indexes = sorted({0, *spec.gateway_hosts.values()})
         addresses = {
             address_index: (await self.ensure_network(spec.app, address_index, spec.network_size)).address
@@ -340,6 +342,15 @@ class DockerProvider:
         except IarnetError:
             await self._remove_container(created["Id"])
             raise
+
+    async def _require_image_access(self, spec: InstanceSpec) -> None:
+        if problem := find_image_access_problem(spec.app, spec.image, await self._engine.inspect_image(spec.image)):
+            raise ProviderRefused(
+                f"{spec.component} cannot use its image: {problem}",
+                where=f"{spec.component}.image",
+                hint="Use the name of an image from a registry, or build it from this repository.",
+                component=spec.component,
+            )
 
     async def _adopt_after_race(self, spec: InstanceSpec) -> Instance:
         """Adopt a container that another process is creating: the engine reserves the name first."""

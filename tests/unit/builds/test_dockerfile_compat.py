@@ -26,7 +26,7 @@ def test_rejects_invalid_dockerfile(source: str) -> None:
 
 def test_leaves_compatible_dockerfile_unchanged() -> None:
     source = (
-        "# escape=`\nARG A=1\nFROM a:$A AS one\nRUN echo `\n  # comment\n  two\n\nFROM one\nCOPY --from=one /a /b\n"
+        "# escape=`\nARG A=1\nFROM a:1 AS one\nRUN echo `\n  # comment\n  two\n\nFROM one\nCOPY --from=one /a /b\n"
     )
     assert adapted_text(source, b="c") == source
 
@@ -88,6 +88,31 @@ def test_overrides_mounted_images() -> None:
 def test_rejects_application_image_in_any_syntax(line: str) -> None:
     with pytest.raises(BuildFailed, match="is private to it"):
         adapted_text(f"FROM a\n{line.format('iarnet/shop:0123456789abcdef')}\n")
+
+
+@pytest.mark.parametrize(
+    ("reference", "image"),
+    [
+        ("${EMPTY:-b}", "b"),
+        ("b${EMPTY-c}", "b"),
+        ("${UNSET:-b:$SET}", "b:1"),
+        ("b${SET:+-slim}${EMPTY:+x}${UNSET+x}", "b-slim"),
+        ('"b:$SET"', "b:1"),
+        ("b:$TARGETARCH", "b:amd64"),
+    ],
+)
+def test_from_is_written_as_the_image_that_was_checked(reference: str, image: str) -> None:
+    source = f'ARG EMPTY=a SET=1 UNSET\nFROM --platform="$BUILDPLATFORM" \\\n {reference} AS one\nRUN x\n'
+    adapted = adapt_dockerfile_for_engine(source, where="Dockerfile", args={"EMPTY": ""}, base_images={})
+    assert adapted.bases == (image,)
+    assert adapted.text.splitlines()[1:] == [f"FROM --platform=$BUILDPLATFORM {image} AS one", "", "RUN x"]
+
+
+@pytest.mark.parametrize("reference", ["$UNSET", "${A:-${B}}", "${A#x}", "a\\b", '--platform="x y" ${A:-a}'])
+def test_rejects_from_that_the_engine_could_read_differently(reference: str) -> None:
+    with pytest.raises(BuildFailed, match="FROM") as error:
+        adapted_text(f"FROM {reference}\n")
+    assert error.value.where == "Dockerfile:1"
 
 
 def test_rejects_oversized_option() -> None:
