@@ -84,7 +84,7 @@ class RotatingLogFileHandler(RotatingFileHandler):
 
     def list_backups(self) -> list[Path]:
         """Return the rotated files, oldest first."""
-        return sorted(self._path.parent.glob(f"{self._path.stem}-*Z*{self._path.suffix}*"))
+        return sorted(self._path.parent.glob(f"{self._path.stem}-*Z[0-9][0-9][0-9]{self._path.suffix}*"))
 
     def _name_backup(self, _default_name: str) -> str:
         stamp = datetime.fromtimestamp(self._clock(), UTC).strftime("%Y%m%dT%H%M%S.%fZ")

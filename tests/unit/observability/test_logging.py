@@ -92,6 +92,12 @@ def test_masks_api_token(tmp_path):
     assert [line["event"] for line in lines(file)] == ["invalid header: Bearer ***"]
 
 
+def test_log_file_needs_no_extension(tmp_path):
+    node_logging.configure_logging(LoggingSettings(output=str(tmp_path / "log")))
+    structlog.get_logger().info("ready")
+    assert [line["event"] for line in lines(tmp_path / "log")] == ["ready"]
+
+
 def test_text_format(tmp_path):
     file = tmp_path / "node.log"
     node_logging.configure_logging(LoggingSettings(output=str(file), format="text"))
