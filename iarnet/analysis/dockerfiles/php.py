@@ -118,7 +118,9 @@ def _run_stage(build: PhpBuild) -> list[str | None]:
         "USER 33",
         instructions.expose_instruction(build.port),
         instructions.cmd_instruction(
-            f"{build.migration_command}; {build.start}" if uses_apache and build.migration_command else build.start
+            instructions.chain_migration(build.migration_command, build.start)
+            if uses_apache and build.migration_command
+            else build.start
         ),
     ]
 

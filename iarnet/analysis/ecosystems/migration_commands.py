@@ -1,7 +1,7 @@
 """Commands that run database migrations, which a developer would run by hand before the first start.
 
 The migration runs before every start of a service whose Dockerfile is generated, unless the repository already runs
-migrations itself. The tools are idempotent, and a failed migration doesn't prevent the service from starting.
+migrations itself. The tools are idempotent. A failed migration ends the instance, which fails the deployment.
 """
 
 import re
@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator
 from posixpath import dirname, relpath
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.dockerfiles.instructions import chain_migration
 from iarnet.analysis.ecosystems.manifests import get_nested_mapping, get_nested_string, join_path
 from iarnet.analysis.ecosystems.node.manifests import NodeProject
 from iarnet.analysis.ecosystems.node.workspace_libraries import find_workspace_libraries
@@ -27,9 +28,8 @@ def prepend_migration(start: str, step: str, other_commands: str) -> str:
 
     The command is unchanged if there is no step, or if it or `other_commands` (the Procfile) already runs migrations.
     """
-    return (
-        f"{step}; {start}" if step and not runs_migrations(start) and not runs_migrations(other_commands) else start
-    )
+    is_needed = step and not runs_migrations(start) and not runs_migrations(other_commands)
+    return chain_migration(step, start) if is_needed else start
 
 
 def runs_migrations(command: str) -> bool:
@@ -118,11 +118,12 @@ def python_migration_command(files: RepoFiles, root: str, dependencies: Collecti
     if "flask-migrate" in dependencies and files.paths(join_path(root, "migrations"), 1) and app_object:
         return f"flask --app {app_object[0]} db upgrade"
     if "alembic" in dependencies and files.exists(join_path(root, "alembic.ini")):
-        # A prestart script also creates the first user, but the image may not contain it.
+        # A prestart script also creates the first user, but the image may not contain it. Without `-e`, its last
+        # command would hide a failed migration.
         script = next(
             (path for path in _PRESTART_SCRIPTS if runs_migrations(files.text(join_path(root, path)) or "")), ""
         )
-        return f"bash {script} || alembic upgrade head" if script else "alembic upgrade head"
+        return f"bash -e {script} || alembic upgrade head" if script else "alembic upgrade head"
     return ""
 
 
@@ -153,4 +154,5 @@ def elixir_migration_command(files: RepoFiles, root: str, app: str) -> str:
     if found is None or not files.paths(join_path(root, "priv/repo/migrations"), 1):
         return ""
     up = f"Ecto.Migrator.with_repo({found.groups[0]}, &Ecto.Migrator.run(&1, :up, all: true))"
-    return f"./bin/{app} eval 'Application.load(:{app}); {up}'"
+    # `with_repo` returns an error instead of raising it if the repository does not start.
+    return f"./bin/{app} eval 'Application.load(:{app}); {{:ok, _, _}} = {up}'"

@@ -8,6 +8,7 @@ from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.declarations.dockerfile.stages import read_base_image_and_env, read_entrypoint_and_cmd
+from iarnet.analysis.dockerfiles.instructions import chain_migration
 from iarnet.analysis.ecosystems.migration_commands import runs_migrations
 from iarnet.analysis.ecosystems.start_commands import ECOSYSTEM_BY_EXECUTABLE
 from iarnet.models.edge import Edge
@@ -37,11 +38,8 @@ def add_migration_step(files: RepoFiles, app: AppDraft) -> None:
         if draft.profile and start:
             # npm puts these tools on the PATH, but a plain shell does not.
             path_prefix = "PATH=$PWD/node_modules/.bin:$PATH " if draft.profile.ecosystem == "node" else ""
-            draft.facts["command"] = (
-                "/bin/sh",
-                "-c",
-                f"{path_prefix}{_adapt_migration_command(start, draft.profile.migration_command)}; exec {start}",
-            )
+            step = path_prefix + _adapt_migration_command(start, draft.profile.migration_command)
+            draft.facts["command"] = ("/bin/sh", "-c", chain_migration(step, f"exec {start}"))
             app.edges = [_wait_for_healthy_database(edge, draft) for edge in app.edges]
 
 

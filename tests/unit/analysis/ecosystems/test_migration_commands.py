@@ -2,6 +2,8 @@
 
 import json
 import shlex
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -50,7 +52,7 @@ def dockerfile_command(dockerfile: str | None) -> str:
     ],
 )
 def test_node(package: str, step: str) -> None:
-    assert node_start_command(package) == f"{step}; exec node index.js"
+    assert node_start_command(package) == f"{step} || exit; exec node index.js"
     assert node_start_command() == "node index.js"
     assert node_start_command(package, scripts={"postinstall": f"npx {step}"}) == "node index.js"
 
@@ -71,7 +73,7 @@ def test_moves_migrations_from_the_build_to_startup(build: str, remaining: str) 
     dockerfile = detect(NodeDetector(), files).generated_dockerfile or ""
     changed = f"RUN npm pkg set {shlex.quote(f'scripts.build={remaining}')}\n"
     assert dockerfile.index("COPY . .") < dockerfile.index(changed) < dockerfile.index('"run", "build"')
-    assert dockerfile_command(dockerfile) == "prisma db push; exec node index.js"
+    assert dockerfile_command(dockerfile) == "prisma db push || exit; exec node index.js"
 
 
 def test_drizzle_without_migrations_pushes_the_schema() -> None:
@@ -79,7 +81,7 @@ def test_drizzle_without_migrations_pushes_the_schema() -> None:
     files = {"package.json": json.dumps(package), "index.js": SERVER}
     assert (
         dockerfile_command(detect(NodeDetector(), {**files, "drizzle.config.ts": ""}).generated_dockerfile)
-        == "drizzle-kit push; exec node index.js"
+        == "drizzle-kit push || exit; exec node index.js"
     )
     assert dockerfile_command(detect(NodeDetector(), files).generated_dockerfile) == "node index.js"
 
@@ -99,14 +101,14 @@ def test_prisma_with_migrations_and_a_custom_schema_path() -> None:
         "src/migrations/1/a.sql": "",
     }
     dockerfile = detect(NodeDetector(), files).generated_dockerfile or ""
-    assert dockerfile_command(dockerfile) == "prisma migrate deploy; exec node index.js"
+    assert dockerfile_command(dockerfile) == "prisma migrate deploy || exit; exec node index.js"
     assert "--omit=dev" not in dockerfile, "the Prisma CLI is a development dependency"
 
 
 def test_python() -> None:
     serve = "exec gunicorn --bind 0.0.0.0:8000 app:app"
-    assert python_start_command("alembic") == f"alembic upgrade head; {serve}"
-    assert python_start_command("flask-migrate", "alembic") == f"flask --app app:app db upgrade; {serve}"
+    assert python_start_command("alembic") == f"alembic upgrade head || exit; {serve}"
+    assert python_start_command("flask-migrate", "alembic") == f"flask --app app:app db upgrade || exit; {serve}"
     assert python_start_command("alembic", start="alembic upgrade head && gunicorn app:app").startswith(
         "alembic upgrade head && "
     )
@@ -115,8 +117,11 @@ def test_python() -> None:
     )
     assert "alembic" not in python_start_command("alembic", start="celery -A app worker")
     script = {"scripts/prestart.sh": "alembic upgrade head\npython app/first_user.py\n"}
-    assert python_start_command("alembic", **script) == f"bash scripts/prestart.sh || alembic upgrade head; {serve}"
-    assert python_start_command("alembic", **{"prestart.sh": "echo\n"}) == f"alembic upgrade head; {serve}"
+    assert (
+        python_start_command("alembic", **script)
+        == f"bash -e scripts/prestart.sh || alembic upgrade head || exit; {serve}"
+    )
+    assert python_start_command("alembic", **{"prestart.sh": "echo\n"}) == f"alembic upgrade head || exit; {serve}"
 
 
 def test_enables_run_migrations_variable() -> None:
@@ -132,7 +137,7 @@ DJANGO = {
     "manage.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
     "shop/wsgi.py": "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')",
 }
-MIGRATE_PREFIX = "python manage.py migrate --noinput; exec "
+MIGRATE_PREFIX = "python manage.py migrate --noinput || exit; exec "
 
 
 @pytest.mark.parametrize(
@@ -147,12 +152,12 @@ MIGRATE_PREFIX = "python manage.py migrate --noinput; exec "
         (
             "CMD gunicorn shop.wsgi",
             "command: python /code/manage.py runserver 0:80, volumes: ['.:/code']",
-            "python /code/manage.py migrate --noinput; exec python /code/manage.py runserver 0:80",
+            "python /code/manage.py migrate --noinput || exit; exec python /code/manage.py runserver 0:80",
         ),
         (
             "CMD uv run --no-dev gunicorn shop.wsgi",
             "",
-            "uv run --no-dev python manage.py migrate --noinput; exec uv run --no-dev gunicorn shop.wsgi",
+            "uv run --no-dev python manage.py migrate --noinput || exit; exec uv run --no-dev gunicorn shop.wsgi",
         ),
         ('ENTRYPOINT ["/start.sh"]\nCMD gunicorn shop.wsgi', "", None),
         ("CMD ./start.sh", "", None),
@@ -191,7 +196,7 @@ def test_quotes_factory_call_for_the_shell() -> None:
     image = 'FROM python\nCOPY . .\nEXPOSE 80\nCMD ["gunicorn", "shop.app:create_app()"]\n'
     files = {"requirements.txt": "flask\nalembic", "alembic.ini": "", "shop/app.py": "from flask import Flask\n"}
     (web,) = analyze(InMemorySourceTree(files | {"Dockerfile": image})).components
-    assert (web.command or ("",))[-1] == "alembic upgrade head; exec gunicorn 'shop.app:create_app()'"
+    assert (web.command or ("",))[-1] == "alembic upgrade head || exit; exec gunicorn 'shop.app:create_app()'"
 
 
 @pytest.mark.parametrize(
@@ -227,7 +232,9 @@ def test_rails_gets_db_prepare_and_a_secret_key() -> None:
     files = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
     (web,) = analyze(InMemorySourceTree(files)).components
     assert web.build
-    assert "bundle exec rails db:prepare; exec bundle exec rails server" in (web.build.dockerfile_inline or "")
+    assert "bundle exec rails db:prepare || exit; exec bundle exec rails server" in (
+        web.build.dockerfile_inline or ""
+    )
     key = next(one for one in web.env if one.name == "SECRET_KEY_BASE")
     assert (key.value, key.secret) == ("{secret}{secret}", "keys/secret-key-base"), "Phoenix requires 64 characters"
     with_release = analyze(
@@ -245,7 +252,7 @@ def test_symfony_runs_in_production_mode_with_migrations() -> None:
     assert values["APP_SECRET"] == "{secret}"
     assert web.build
     assert 'ENV APP_ENV="prod"' in (web.build.dockerfile_inline or "")
-    assert "php bin/console doctrine:migrations:migrate --no-interaction; exec apache2" in (
+    assert "php bin/console doctrine:migrations:migrate --no-interaction || exit; exec apache2" in (
         web.build.dockerfile_inline or ""
     )
 
@@ -262,7 +269,10 @@ def test_elixir() -> None:
         "; exec "
     )
     up = "Ecto.Migrator.with_repo(Shop.Repo, &Ecto.Migrator.run(&1, :up, all: true))"
-    assert (step, start) == (f"./bin/shop eval 'Application.load(:shop); {up}'", "./bin/shop start")
+    assert (step, start) == (
+        f"./bin/shop eval 'Application.load(:shop); {{:ok, _, _}} = {up}' || exit",
+        "./bin/shop start",
+    )
     assert (
         dockerfile_command(
             detect(
@@ -286,4 +296,49 @@ def test_own_dockerfile_finds_migration_tool_in_node_modules() -> None:
     (api,) = analyze(InMemorySourceTree(files)).components
     assert (api.command or (None,))[
         -1
-    ] == "PATH=$PWD/node_modules/.bin:$PATH sequelize db:migrate; exec node index.js"
+    ] == "PATH=$PWD/node_modules/.bin:$PATH sequelize db:migrate || exit; exec node index.js"
+
+
+ALEMBIC = {"requirements.txt": "flask\nalembic\ngunicorn\n", "app.py": FLASK, "alembic.ini": ""}
+PRISMA = {
+    "package.json": json.dumps(
+        {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", "prisma": "6"}}
+    ),
+    "index.js": SERVER,
+    "prisma/schema.prisma": "",
+}
+LARAVEL = {
+    "composer.json": json.dumps({"require": {"laravel/framework": "^11"}}),
+    "artisan": "",
+    "public/index.php": "<?php",
+    "database/migrations/1.php": "<?php",
+}
+OWN_DOCKERFILE = 'FROM python:3.12\nCOPY . .\nEXPOSE 8000\nCMD ["gunicorn", "app:app"]\n'
+
+
+@pytest.mark.parametrize("status", [0, 3])
+@pytest.mark.parametrize(
+    ("files", "tool", "server"),
+    [
+        (ALEMBIC, "alembic", "gunicorn"),
+        (ALEMBIC | {"Dockerfile": OWN_DOCKERFILE}, "alembic", "gunicorn"),
+        (ALEMBIC | {"Procfile": "web: true; gunicorn app:app\n"}, "alembic", "gunicorn"),
+        (ALEMBIC | {"prestart.sh": "alembic upgrade head\ntrue\n"}, "alembic", "gunicorn"),
+        (PRISMA, "prisma", "node"),
+        (LARAVEL, "php", "apache2-foreground"),
+    ],
+    ids=["generated", "own-dockerfile", "compound-command", "prestart-script", "prisma", "laravel"],
+)
+def test_server_starts_only_after_a_successful_migration(
+    files: dict[str, str], tool: str, server: str, status: int, tmp_path: Path
+) -> None:
+    [web] = [c for c in analyze(InMemorySourceTree(files)).components if c.build]
+    assert web.build
+    command = web.command or json.loads((web.build.dockerfile_inline or "").rpartition("\nCMD ")[2])
+    scripts = {tool: f"exit {status}", server: "echo serving", "prestart.sh": files.get("prestart.sh", "")}
+    for name, script in scripts.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tmp_path / name).chmod(0o755)
+    env = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
+    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (status, "" if status else "serving\n")

@@ -130,7 +130,7 @@ SHOP = {
 )
 def test_prisma_migrations_run_in_the_library_with_the_schema(more: dict[str, str], command: str) -> None:
     dockerfile = detect(NodeDetector(), SHOP | more, "apps/api").generated_dockerfile or ""
-    assert f'"env -C ../../packages/db npx {command}; exec node index.js"' in dockerfile
+    assert f'"env -C ../../packages/db npx {command} || exit; exec node index.js"' in dockerfile
 
 
 def test_drizzle_migrations_run_in_the_library_with_the_schema() -> None:
@@ -138,7 +138,7 @@ def test_drizzle_migrations_run_in_the_library_with_the_schema() -> None:
     dockerfile = (
         detect(NodeDetector(), files | {"packages/db/drizzle.config.ts": ""}, "apps/api").generated_dockerfile or ""
     )
-    assert '"env -C ../../packages/db npx drizzle-kit push; exec node index.js"' in dockerfile
+    assert '"env -C ../../packages/db npx drizzle-kit push || exit; exec node index.js"' in dockerfile
 
 
 def test_command_that_starts_all_members_is_not_a_component() -> None:

@@ -169,7 +169,8 @@ def test_django_runs_collectstatic_with_static_root() -> None:
 
 def test_declared_django_server_gets_collectstatic_and_migrate() -> None:
     static = django("STATIC_ROOT = 'x'\n")
-    both = '"python manage.py collectstatic --noinput; python manage.py migrate --noinput; exec gunicorn shop.wsgi"'
+    steps = "python manage.py collectstatic --noinput; python manage.py migrate --noinput || exit"
+    both = f'"{steps}; exec gunicorn shop.wsgi"'
     assert both in (detect(DETECTOR, static, start="gunicorn shop.wsgi").generated_dockerfile or "")
     with_release = static | {"Procfile": "# migrate\nrelease: ./manage.py migrate\nweb: gunicorn shop.wsgi\n"}
     assert '"python manage.py collectstatic --noinput; exec gunicorn shop.wsgi"' in (
