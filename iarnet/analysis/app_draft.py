@@ -146,6 +146,11 @@ class ComponentDraft:
         return known is not None and (known.value is not None or known.secret is not None)
 
     @property
+    def has_procfile_command(self) -> bool:
+        """Whether the start command comes from a Procfile."""
+        return any(e.fact.endswith(".start_command") and e.detector == "procfile" for e in self.evidence)
+
+    @property
     def kind(self) -> str:
         """The component kind; `worker` until one is known."""
         return str(self.facts.get("kind", "worker"))

@@ -24,6 +24,7 @@ from iarnet.analysis.declarations.dockerfile.stages import (
     read_base_image_and_env,
     read_code_volumes,
     read_dockerfile_component_fields,
+    read_entrypoint_and_cmd,
     read_port_variables,
 )
 from iarnet.analysis.declarations.quantities import command_to_argv
@@ -224,6 +225,7 @@ def _enrich_from_source(
     if added := draft.facts.pop("bind_mounts", ()):
         draft.facts["build"] = draft.facts["build"].model_copy(update={"overlay": added})
     _apply_start_command(draft)
+    _clear_entrypoint_for_procfile(files, draft)
     if build and build.dockerfile:
         _relax_env_set_by_image(draft, read_base_image_and_env(files, build.dockerfile, build.target)[1])
 
@@ -454,6 +456,22 @@ def _apply_start_command(draft: ComponentDraft) -> None:
         draft.facts["command"] = command_to_argv(draft.facts["start_command"], draft.name)
     draft.facts.setdefault("kind", _infer_kind_from_ports(draft))
     _record_command_env(draft)
+
+
+def _clear_entrypoint_for_procfile(files: RepoFiles, draft: ComponentDraft) -> None:
+    """Make a Procfile line the whole command. An entrypoint, even the base image's, may ignore its arguments."""
+    build = draft.build
+    if not (build and build.dockerfile and draft.has_procfile_command) or "entrypoint" in draft.facts:
+        return
+    draft.facts["entrypoint"] = ()
+    if entrypoint := read_entrypoint_and_cmd(files, build.dockerfile, build.target)[0]:
+        message = (
+            f"{draft.name} runs its Procfile line without the image's ENTRYPOINT ({entrypoint[:100]}). "
+            f"To use one, pass `--set {draft.name}.entrypoint=COMMAND`."
+        )
+        draft.warnings.append(
+            AnalysisWarning(code="skipped", message=message, file=build.dockerfile, severity="info")
+        )
 
 
 def _is_service_client(app: AppDraft, draft: ComponentDraft, service: BackingService, start: str) -> bool:

@@ -45,6 +45,8 @@ def _set_arguments(
     files: RepoFiles, draft: ComponentDraft, build: BuildSpec, instructions: ReadmeRunInstructions
 ) -> None:
     """Use the README's arguments for an image that has an entrypoint but no command."""
+    if draft.has_procfile_command:
+        return
     entrypoint, command = read_entrypoint_and_cmd(files, build.dockerfile or "", build.target)
     if instructions.arguments and entrypoint and not command and "command" not in draft.facts:
         draft.facts["command"] = instructions.arguments

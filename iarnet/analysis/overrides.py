@@ -14,6 +14,7 @@ from iarnet.analysis.declarations.quantities import (
     command_to_argv,
     parse_cpu_millis,
     parse_duration_s,
+    parse_entrypoint,
     parse_memory_bytes,
 )
 from iarnet.errors import InvalidComponent, InvalidInput
@@ -243,6 +244,7 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "kind": _override_kind,
     "image": lambda _, value: {"image": value, "build": None},
     "command": _override_command,
+    "entrypoint": lambda _, value: {"entrypoint": parse_entrypoint(value, "entrypoint")},
     "port": _override_port,
     "publish": _override_publish,
     "cpu": _resource_setter("cpu_millis", parse_cpu_millis),

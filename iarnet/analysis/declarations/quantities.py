@@ -63,6 +63,11 @@ def command_to_argv(text: str, where: str) -> tuple[str, ...]:
     return ("/bin/sh", "-c", text) if _SHELL_SYNTAX.search(text) else split_command(text, where)
 
 
+def parse_entrypoint(text: str, where: str) -> tuple[str, ...]:
+    """Split an entrypoint into arguments, without a shell. `none` gives `()`, which clears the image's entrypoint."""
+    return () if text.strip() == "none" else split_command(text, where)
+
+
 def with_min_start_period(check: HealthCheck) -> HealthCheck:
     """Raise a health check's start period to at least the default.
 

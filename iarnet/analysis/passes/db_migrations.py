@@ -80,7 +80,10 @@ def _wrappable_command(files: RepoFiles, draft: ComponentDraft) -> str:
         return ""
     entry, command = read_entrypoint_and_cmd(files, build.dockerfile, build.target)
     base, _ = read_base_image_and_env(files, build.dockerfile, build.target)
-    if (entry and not _is_passthrough_entrypoint(files, entry)) or any(name in base for name in _SHELL_LESS_IMAGES):
+    runs_entrypoint = entry and draft.facts.get("entrypoint") is None
+    if (runs_entrypoint and not _is_passthrough_entrypoint(files, entry)) or any(
+        name in base for name in _SHELL_LESS_IMAGES
+    ):
         return ""
     start = _FACTORY.sub(r"'\2'", shlex.join(draft.facts["command"]) if draft.facts.get("command") else command)
     return (

@@ -1,6 +1,9 @@
 """Reading of Procfiles."""
 
+import pytest
+
 from iarnet.analysis.declarations.procfile import ProcfileReader
+from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.analysis.repo_files import CachedRepoFiles
 
@@ -35,3 +38,16 @@ def test_skips_development_only_processes() -> None:
     assert declaration is not None
     assert [c.name for c in declaration.components] == ["web"]
     assert [(w.code, w.line) for w in declaration.warnings] == [("skipped", 2), ("skipped", 3), ("skipped", 4)]
+
+
+@pytest.mark.parametrize("entrypoint", ['ENTRYPOINT ["./boot.sh"]', "ENTRYPOINT ./boot.sh", ""])
+def test_line_is_the_whole_command(entrypoint: str) -> None:
+    files = {
+        "Dockerfile": f"FROM example/base\nCOPY . .\nEXPOSE 80\n{entrypoint}\n",
+        "Procfile": "web: ./serve\nmailer: ./send --all\n",
+        "README.md": "```\ndocker run -p 80:80 shop --verbose\n```\n",
+    }
+    analysis = analyze(InMemorySourceTree(files))
+    commands = {c.name: (c.entrypoint, c.command) for c in analysis.components}
+    assert commands == {"web": ((), ("./serve",)), "mailer": ((), ("./send", "--all"))}
+    assert any("--set mailer.entrypoint=" in warning.message for warning in analysis.warnings) == bool(entrypoint)

@@ -157,3 +157,9 @@ def test_health_check_fields() -> None:
     by_command = with_overrides("web", health__command="curl -f x").health
     assert by_command is not None
     assert (by_command.type, by_command.command) == ("command", ("curl", "-f", "x"))
+
+
+@pytest.mark.parametrize(("value", "expected"), [("tini -g --", ("tini", "-g", "--")), ("none", ())])
+def test_overrides_entrypoint(value: str, expected: tuple[str, ...]) -> None:
+    changed = apply_overrides(ANALYSIS, AppOverrides(values={"web.entrypoint": value}))
+    assert changed.components[0].entrypoint == expected

@@ -1,0 +1,25 @@
+"""How an instance starts and stops: its command, its secrets and its shutdown."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.contract.docker_engine import IMAGE
+from tests.e2e.harness import NodeProcess, until
+from tests.e2e.repository import repository
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+
+def test_procfile_line_replaces_the_entrypoint(running: NodeProcess, repositories: Path) -> None:
+    app = f"procfile-{running.name}"
+    source = repository(
+        repositories / "procfile",
+        Dockerfile=f'FROM {IMAGE}\nCOPY say.sh /\nENTRYPOINT ["sh", "/say.sh", "image"]\n',
+        Procfile="mailer: sh /say.sh procfile\n",
+        say_DOT_sh='echo "started by $1"\nexec sleep 1000000\n',
+    )
+    running.ok("deploy", source.url, "--name", app)
+    until(lambda: "started by procfile" in running.ok("logs", app).out, "the Procfile line runs")
+    running.ok("deploy", app, "--set", "mailer.entrypoint=sh /say.sh override")
+    until(lambda: "started by override" in running.ok("logs", app).out, "the override runs")
