@@ -140,6 +140,9 @@ class RevisionResolver:
 
     async def _save(self, revision: Revision, dry_run: bool) -> Revision:
         """Reuse the latest revision if nothing changed; otherwise store this one under the next number."""
+        if not dry_run:
+            await self._ensure_secrets(revision)  # first, because the revision records their versions
+        revision = await self._with_secret_versions(revision)
         latest = await self._latest_stored(revision.app)
         same = latest if latest and _is_equivalent(latest, revision) else None
         revision = same or revision.model_copy(update={"number": latest.number + 1 if latest else 1})
@@ -147,8 +150,19 @@ class RevisionResolver:
             if not same:
                 await self._store.revisions.save(revision)
             fault_injection.crash_if_fault_armed("revision.saved")
-            await self._ensure_secrets(revision)
         return revision
+
+    async def _with_secret_versions(self, revision: Revision) -> Revision:
+        """Record the current version of each secret. Skipped components keep the versions that they run with."""
+        versions = dict(revision.secret_versions)
+        deployed = [c for c in revision.components if c.secret_names and c.name not in revision.skipped_components]
+        current = {
+            name: await self._secrets.get_version(name) for name in {n for c in deployed for n in c.secret_names}
+        }
+        for component in deployed:
+            # In a dry run, a secret may not exist yet.
+            versions[component.name] = {name: current[name] or "" for name in sorted(component.secret_names)}
+        return revision.model_copy(update={"secret_versions": versions})
 
     async def _save_overrides(self, app: App, overrides: AppOverrides, prepare: PrepareChangeInput) -> None:
         if overrides != app.settings and not prepare.dry_run:
@@ -257,8 +271,7 @@ class RevisionResolver:
     async def _ensure_secrets(self, revision: Revision) -> None:
         """Generate the secrets that the analysis names. Secrets that the user names must already exist."""
         user_provided = set(revision.settings.secrets.values())
-        referenced = {env.secret for c in revision.components for env in c.env if env.secret}
-        referenced |= {file.secret for c in revision.components for file in c.files if file.secret}
+        referenced = {name for component in revision.components for name in component.secret_names}
         for name in sorted(referenced & user_provided):
             await self._secrets.get(name)
         for name in sorted(referenced - user_provided):

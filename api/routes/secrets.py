@@ -6,7 +6,7 @@ from pydantic import Field
 from api.deps import ContextDep
 from api.errors import error_responses
 from api.schemas.requests import SecretBody, SecretName
-from api.views.secret_usage import find_secret_references
+from api.views.secret_usage import find_outdated_apps, find_secret_references
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
 
@@ -19,6 +19,13 @@ class SecretNames(Value):
     names: list[str] = Field(examples=[["shop/api-key"]])
 
 
+class StoredSecret(Value):
+    """A stored secret. `outdated_apps` run with an earlier value until their next deployment."""
+
+    name: str = Field(examples=["shop/api-key"])
+    outdated_apps: list[str] = Field(examples=[["shop"]])
+
+
 @router.get("", operation_id="listSecrets", summary="List secrets", responses=error_responses())
 async def list_secrets(context: ContextDep) -> SecretNames:
     """Return the names of all secrets."""
@@ -29,12 +36,13 @@ async def list_secrets(context: ContextDep) -> SecretNames:
     "/{name:path}",
     operation_id="putSecret",
     summary="Store a secret",
-    status_code=204,
     responses=error_responses(NotFound),  # a name with a line break matches no route
 )
-async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) -> None:
-    """Create or overwrite a secret."""
+async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) -> StoredSecret:
+    """Create or overwrite a secret, and list the applications that need a deployment to get the new value."""
     await context.secrets.put(name, body.value)
+    version = await context.secrets.get_version(name)
+    return StoredSecret(name=name, outdated_apps=await find_outdated_apps(context.store, name, version))
 
 
 @router.delete(

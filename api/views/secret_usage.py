@@ -20,6 +20,22 @@ async def find_secret_references(store: Store, secret: str) -> list[str]:
     return [*found, *_provider_references(await store.providers.list_registrations(), secret)]
 
 
+async def find_outdated_apps(store: Store, secret: str, version: str | None) -> list[str]:
+    """Return the applications that were deployed with another version of a secret.
+
+    Stopped ones are omitted, because new instances always get the current value.
+    """
+    outdated = []
+    for app in await store.apps.list():
+        revision = None if app.status == "stopped" else await store.revisions.get(app.name, app.revision)
+        if revision and any(
+            secret in c.secret_names and revision.secret_versions.get(c.name, {}).get(secret) != version
+            for c in revision.components
+        ):
+            outdated.append(app.name)
+    return outdated
+
+
 def _app_references(app: App, revision: Revision | None, secret: str) -> Iterator[str]:
     keys = {key for key, name in app.settings.secrets.items() if name == secret}
     for component in revision.components if revision else ():

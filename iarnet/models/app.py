@@ -49,7 +49,8 @@ class Revision(Value):
 
     `number` starts at 1. `images` maps each component to its image. `subdir` is the application's directory in
     `tree`. `skipped_components` maps each component that a partial deployment left out to the tree it is still built
-    from; an empty value means that the component is not deployed.
+    from; an empty value means that the component is not deployed. `secret_versions` maps each component that uses
+    secrets to their versions by name, so rotating a secret leads to a new revision.
     """
 
     app: AppName
@@ -62,6 +63,7 @@ class Revision(Value):
     images: dict[str, str] = {}
     settings: AppOverrides = AppOverrides()
     skipped_components: dict[str, str] = {}
+    secret_versions: dict[str, dict[str, str]] = {}
     created_at: Timestamp
 
     def get_tree(self, component: str) -> str:

@@ -186,6 +186,12 @@ class Component(Value):
         return tuple(name for name in self.capabilities if name not in UNPRIVILEGED_CAPABILITIES)
 
     @property
+    def secret_names(self) -> frozenset[str]:
+        """The stored secrets that its environment variables and files refer to."""
+        names = (*(variable.secret for variable in self.env), *(file.secret for file in self.files))
+        return frozenset(name for name in names if name)
+
+    @property
     def port(self) -> Port | None:
         """The default port, which is used when a component is referenced without one."""
         return self.ports[0] if self.ports else None

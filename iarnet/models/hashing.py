@@ -17,6 +17,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
     "InstanceSpec": (
         *("app", "component", "kind", "replica", "image", "entrypoint", "command", "env", "ports", "volumes"),
         *("resources", "health", "user", "capabilities", "working_dir", "aliases", "files", "container"),
+        "secret_versions",
     ),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (

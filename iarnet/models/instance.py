@@ -26,6 +26,7 @@ class InstanceSpec(Value):
     `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
     network. `gateway_hosts` maps the host names that it reaches through the gateway to their address index (see
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
+    `secret_versions` holds the version of each secret by name, so that a rotation changes the hash.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -52,6 +53,7 @@ class InstanceSpec(Value):
     network_size: int = Field(default=0, ge=0)
     files: tuple[ContainerFile, ...] = ()
     container: ContainerOptions = ContainerOptions()
+    secret_versions: dict[str, str] = {}
 
     @property
     def spec_hash(self) -> str:

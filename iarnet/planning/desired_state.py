@@ -158,6 +158,7 @@ def build_instance_specs(
             gateway_hosts=dict(sorted((aliases | dict(served)).items())),
             files=component.files,
             container=clamp_ulimits(component.container),
+            secret_versions=revision.secret_versions.get(component.name, {}),
         )
         for replica in range(component.replicas)
     ]

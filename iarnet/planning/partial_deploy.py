@@ -29,6 +29,9 @@ def build_partial_revision(new: Revision, selected: Collection[str], old: Revisi
             "components": tuple(included.values()),
             "edges": tuple(edge for edge in edges if edge.to in included),
             "images": {name: (old if name in unchanged else new).images[name] for name in included},
+            "secret_versions": {
+                name: versions for name, versions in old.secret_versions.items() if name in unchanged
+            },
             "skipped_components": {
                 name: old.get_tree(name) if name in unchanged else ""
                 for name in all_components

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
@@ -20,6 +21,18 @@ def rollback_override_notes(revision: int, keys: Collection[str]) -> list[str]:
         if keys
         else []
     )
+
+
+def rotated_secret_notes(previous: Revision | None, revision: Revision) -> list[str]:
+    """Return a note for each secret of a component that has changed since the older revision `previous`."""
+    if previous is None or previous.number > revision.number:
+        return []
+    return [
+        f"{component} gets the new value of secret {name}"
+        for component, versions in revision.secret_versions.items()
+        for name, version in versions.items()
+        if version and previous.secret_versions.get(component, {}).get(name, version) != version
+    ]
 
 
 def privilege_notes(components: Iterable[Component]) -> list[str]:

@@ -25,8 +25,8 @@ FAULT_POINTS = MappingProxyType(
         "import_source.done": "commit recorded, activity not completed",
         "analyze_source.done": "analysis recorded, activity not completed",
         # Planning.
-        "revision.saved": "revision recorded, secrets not generated",
-        "secret.generated": "secret generated, plan not created",
+        "secret.generated": "secret generated, revision not recorded",
+        "revision.saved": "revision recorded, plan not created",
         "port.claimed": "host port claimed, plan not recorded",
         "capacity.reserved": "capacity reserved, plan not recorded",
         "prepare_change.done": "plan recorded, activity not completed",

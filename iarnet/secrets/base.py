@@ -36,6 +36,13 @@ class SecretStore(Protocol):
         """Return the value of a secret. Raises `NotFound`."""
         ...
 
+    async def get_version(self, name: str) -> str | None:
+        """Return an identifier that changes whenever the value does, or None if the secret does not exist.
+
+        It is random, not derived from the value, so it may appear in plans, labels and workflow histories.
+        """
+        ...
+
     async def ensure(self, name: str, length: int = 32) -> None:
         """Generate a random alphanumeric secret of `length` characters unless the name already exists."""
         ...

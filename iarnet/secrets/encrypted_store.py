@@ -85,9 +85,12 @@ class EncryptedSecretStore:
                 await self.get(name)
 
     async def put(self, name: str, value: str) -> None:
-        """Encrypt and store a secret. Raises `InvalidInput` for an invalid name."""
+        """Encrypt and store a secret, unless its value is unchanged. Raises `InvalidInput` for an invalid name."""
         if not name or name != name.strip("/"):
             raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
+        with suppress(NotFound, InvalidConfig):
+            if await self.get(name) == value:
+                return
         nonce = os.urandom(_NONCE_BYTES)
         ciphertext = _FORMAT_VERSION + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
         await self._rows.put(_storage_key(name), ciphertext)
@@ -102,6 +105,11 @@ class EncryptedSecretStore:
         value = self._decrypt(name, ciphertext)
         self._register_for_redaction(value)
         return value
+
+    async def get_version(self, name: str) -> str | None:
+        """Return the ciphertext's nonce in hex, which is random and new for each write, or None if there is none."""
+        ciphertext = await self._rows.get(_storage_key(name))
+        return None if ciphertext is None else ciphertext[1 : 1 + _NONCE_BYTES].hex()
 
     async def ensure(self, name: str, length: int = 32) -> None:
         """Generate a random secret unless it exists. Concurrent calls in this process generate only one."""

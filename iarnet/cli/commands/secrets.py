@@ -20,8 +20,11 @@ def set_secret(ctx: typer.Context, name: _SecretArgument) -> None:
     The value is read from a prompt or from standard input, because other users can see command-line arguments.
     """
     session = get_session(ctx)
-    session.client.put("secrets", name, body={"value": _read_value(session)})
-    session.output.print_result({"name": name, "stored": True}, f"Stored secret {name}.")
+    stored = session.client.put("secrets", name, body={"value": _read_value(session)})
+    hints = (
+        f"{app} still uses the old value. Run `iarnet deploy {app} --no-fetch`." for app in stored["outdated_apps"]
+    )
+    session.output.print_result(stored | {"stored": True}, "\n".join((f"Stored secret {name}.", *hints)))
 
 
 def list_secrets(ctx: typer.Context) -> None:

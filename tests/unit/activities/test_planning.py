@@ -510,3 +510,32 @@ async def test_required_variables_can_be_set_one_at_a_time(harness: PlanningHarn
     with pytest.raises(MissingVariable, match="not set: B\\."):
         await harness.deploy(ChangeRequest(app="shop", settings={"web.env.A": "1"}))
     assert (await harness.deploy(ChangeRequest(app="shop", settings={"web.env.B": "2"}))).operations
+
+
+async def test_rotated_secret_replaces_only_the_components_that_use_it(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    async def preview(**fields: Any) -> Plan:
+        return await harness.plan(await harness.begin(ChangeRequest(app="shop", **fields), dry_run=True))
+
+    def deployed(plan: Plan) -> list[str]:
+        return [op.component for op in plan.operations if op.kind == "deploy"]
+
+    await harness.set_provider_status(one="active")
+    generated = worker("db", secrets="{PASSWORD: db/password}")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web"), worker("mail"), generated))
+    await harness.secrets.put("key", "first-value")
+    first = await harness.deploy(ChangeRequest(app="shop", secrets={"web.env.KEY": "key", "mail.env.KEY": "key"}))
+    await harness.secrets.put("key", "first-value")
+    assert (await preview()).is_empty, "neither an unchanged nor a generated secret is a rotation"
+
+    await harness.secrets.put("key", "second-value")
+    rotated = await preview()
+    assert sorted(deployed(rotated)) == ["mail", "web"]
+    assert "web gets the new value of secret key" in rotated.notes
+    assert "second-value" not in rotated.model_dump_json()
+    assert (await preview(components=("web",))).notes == ("web gets the new value of secret key",)
+    assert (await preview(revision=first.revision, cause="heal")).is_empty
+
+    await harness.secrets.put("key", "first-value")
+    assert sorted(deployed(await preview())) == ["mail", "web"], "the version is not derived from the value"

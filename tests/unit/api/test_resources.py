@@ -345,8 +345,8 @@ async def test_deleting_used_secret_requires_force(client: httpx.AsyncClient, sh
 
 
 async def test_secrets_are_write_only(client: httpx.AsyncClient, shop: ApiContext) -> None:
-    assert (await client.put(f"{V1}/secrets/credentials/git", json={"value": "abc-value"})).status_code == 204
-    assert (await client.put(f"{V1}/secrets/credentials%2Fgithub", json={"value": "def-value"})).status_code == 204
+    assert (await client.put(f"{V1}/secrets/credentials/git", json={"value": "abc-value"})).status_code == 200
+    assert (await client.put(f"{V1}/secrets/credentials%2Fgithub", json={"value": "def-value"})).status_code == 200
     listed = await client.get(f"{V1}/secrets")
     assert listed.json() == {"names": ["credentials/git", "credentials/github"]}
     assert "value" not in listed.text
