@@ -53,7 +53,7 @@ class BatchActivities:
         """Attempt one operation and return its final step, or None if it should be retried."""
         operation = op_input.operation
         try:
-            await self._handlers[operation.kind](op_input)
+            result = await self._handlers[operation.kind](op_input)
         except IarnetError as error:
             activity.logger.info("operation failed: %s", error.code)
             failure = to_deployment_failure(redact_error(error, self._secrets))
@@ -61,7 +61,7 @@ class BatchActivities:
         except Exception:
             activity.logger.exception("unexpected error")
             return None
-        return BatchStep(operation=operation.id, state="done")
+        return BatchStep(operation=operation.id, state="done", note=result if isinstance(result, str) else "")
 
 
 class _BatchRun:

@@ -6,9 +6,11 @@ Each is idempotent by instance name, and an instance is recorded in the store be
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 
 from temporalio import activity
 
+from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.readiness import wait_for_instance
@@ -20,7 +22,7 @@ from iarnet.models.traffic import Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.runtime import fault_injection
-from iarnet.store.base import Store
+from iarnet.store.base import Clock, Store
 
 _DRAIN_TIMEOUT_S = 10.0
 # Shorter, because requests are held until the replacement is ready.
@@ -33,13 +35,20 @@ class InstanceActivities:
     """Activities that create, await and remove instances, and configure their gateway listeners."""
 
     def __init__(
-        self, store: Store, providers: Providers, images: ImageSource, gateways: Gateways, handling: ExpectEvents
+        self,
+        store: Store,
+        providers: Providers,
+        images: ImageSource,
+        gateways: Gateways,
+        handling: ExpectEvents,
+        clock: Clock = lambda: datetime.now(UTC),
     ) -> None:
         self._store = store
         self._providers = providers
         self._images = images
         self._gateways = gateways
         self._handling = handling
+        self._clock = clock
 
     @activity.defn
     async def serve_app(self, op_input: OperationInput) -> None:
@@ -102,8 +111,12 @@ class InstanceActivities:
                 raise
 
     @activity.defn
-    async def remove_instance(self, op_input: OperationInput) -> None:
-        """Drain, stop and remove the instance, then delete its record and release its lease."""
+    async def remove_instance(self, op_input: OperationInput) -> str | None:
+        """Drain, stop and remove the instance, then delete its record and release its lease.
+
+        Returns:
+            A note for the user if the instance had to be killed, else None.
+        """
         operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
         gateway = self._gateways.get(operation.provider_id)
@@ -112,16 +125,19 @@ class InstanceActivities:
             found = await provider.inspect(operation.instance)
             if found and found.app != op_input.app:
                 # The name belongs to another application's instance, so ours was never created.
-                return
-            drain_timeout_s = _HELD_DRAIN_TIMEOUT_S if operation.hold else _DRAIN_TIMEOUT_S
+                return None
+            spec = await self._store.instances.get_spec(operation.instance)
+            drain_timeout_s = _select_drain_timeout_s(spec, hold=operation.hold)
             await gateway.drain_endpoint(operation.instance, drain_timeout_s, hold=operation.hold)
             fault_injection.crash_if_fault_armed("instance.drained")
             async with self._handling(provider.info.id, operation.instance, EXPECTED_REMOVE_EVENTS):
-                await provider.remove(operation.instance, op_input.epoch)
+                killed = await provider.remove(operation.instance, op_input.epoch)
+                note = await record_forced_kill(self._store, spec, self._clock()) if killed and spec else None
                 fault_injection.crash_if_fault_armed("container.removed")
                 # With `hold`, the capacity stays reserved for a rollback until the change ends.
                 lease = "" if operation.hold else operation.instance
                 await self._store.instances.delete(operation.instance, operation.provider_id, lease=lease)
+            return note
 
     @activity.defn
     async def release_provider(self, op_input: OperationInput) -> None:
@@ -163,6 +179,12 @@ class InstanceActivities:
         if op_input.operation.until == "healthy":
             await self._gateways.get(provider.info.id).admit_endpoint(instance)
         return instance
+
+
+def _select_drain_timeout_s(spec: InstanceSpec | None, *, hold: bool) -> float:
+    if spec and spec.container.drain_timeout_s is not None:
+        return spec.container.drain_timeout_s
+    return _HELD_DRAIN_TIMEOUT_S if hold else _DRAIN_TIMEOUT_S
 
 
 async def _build_services(provider: Provider, op_input: OperationInput) -> list[Service]:

@@ -11,6 +11,8 @@ from typing import TypedDict
 from temporalio.common import RetryPolicy
 from temporalio.workflow import ActivityCancellationType
 
+from iarnet.models.container import MAX_DRAIN_TIMEOUT_S, MAX_STOP_GRACE_PERIOD_S
+
 SHARED_TASK_QUEUE = "iarnet"
 """Task queue for all workflows and for activities that any node can run."""
 
@@ -82,6 +84,7 @@ PREPARE_OPTIONS = _options(60, _MAX_CRASHES)
 BUILD_OPTIONS = _options(5400, _MAX_CRASHES)
 DEPLOY_OPTIONS = _options(1800, _MAX_CRASHES)
 REMOVE_OPTIONS = _options(120, _MAX_CRASHES)
+REMOVE_INSTANCE_OPTIONS = _options(120 + MAX_DRAIN_TIMEOUT_S + MAX_STOP_GRACE_PERIOD_S, _MAX_CRASHES)
 # One attempt only: unfinished operations are retried as individual activities.
 BATCH_OPTIONS = _options(3600, 1)
 RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)

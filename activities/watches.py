@@ -9,6 +9,7 @@ from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
+from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.reconcile import start_reconciliation
@@ -131,6 +132,8 @@ class WatchActivities:
         fault_injection.crash_if_fault_armed("instance.suspended")
         # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
         async with self._monitors.expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
+            if await provider.stop(spec.name):
+                await record_forced_kill(self._store, spec, self._clock())
             started = await provider.restart(spec.name)
         fault_injection.crash_if_fault_armed("instance.restarted")
         instance = await wait_for_instance(provider, spec, "healthy", started)

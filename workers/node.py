@@ -352,7 +352,7 @@ def _create_activities(
     source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
     analysis_activities = AnalysisActivities(store, analysis.create_analyzer(settings, sources))
     instance_activities = InstanceActivities(
-        store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events
+        store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events, utc_now
     )
     build_activities = BuildActivities(store, adapters.builder)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)

@@ -173,6 +173,8 @@ class ComponentDraft:
         known = self.facts[name]
         if name == "resources":
             self.facts[name] = _merge_resources(known, value)
+        if name == "container":
+            self.facts[name] = value.model_copy(update={key: getattr(known, key) for key in known.model_fields_set})
         if (
             name not in _CONFLICT_CHECKED_FACTS
             or known == value

@@ -29,6 +29,7 @@ from iarnet.models.component import (
     OutlierDetection,
     Port,
 )
+from iarnet.models.container import ContainerOptions
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
@@ -206,6 +207,14 @@ def _resource_setter(amount: str, parse: Callable[[str, str], int]) -> Callable[
     return override
 
 
+def _duration_setter(field: str) -> Callable[[Component, str], dict[str, Any]]:
+    def override(component: Component, value: str) -> dict[str, Any]:
+        options = component.container.model_dump() | {f"{field}_s": parse_duration_s(value, field)}
+        return {"container": ContainerOptions.model_validate(options)}
+
+    return override
+
+
 def _override_health(component: Component, field: str, value: str) -> HealthCheck:
     """Change one health check field. `path`, `service` and `command` also set the type: HTTP, gRPC or command."""
     facts = (component.health or HealthCheck(port=component.port.port if component.port else None)).model_dump()
@@ -251,6 +260,8 @@ _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "memory": _resource_setter("memory_bytes", parse_memory_bytes),
     "storage": _resource_setter("storage_bytes", parse_memory_bytes),
     "gpu": _resource_setter("gpu_millis", parse_cpu_millis),
+    "drain_timeout": _duration_setter("drain_timeout"),
+    "stop_grace_period": _duration_setter("stop_grace_period"),
     "user": lambda _, value: {"user": value or None},
     "working_dir": lambda _, value: {"working_dir": value or None},
     "capabilities": lambda _, value: {

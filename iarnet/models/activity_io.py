@@ -76,11 +76,12 @@ BatchStepState = Literal["started", "done", "failed"]
 
 
 class BatchStep(Value):
-    """State of one operation in a batch. `failed` is final and comes with a `failure`."""
+    """State of one operation in a batch. `failed` is final and comes with a `failure`. `note` is for the user."""
 
     operation: str
     state: BatchStepState
     failure: DeploymentFailure | None = None
+    note: str = ""
 
 
 class BatchProgress(Value):

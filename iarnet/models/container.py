@@ -29,8 +29,9 @@ ContainerPath = Annotated[str, StringConstraints(pattern=r"^/[^\x00:]*$", max_le
 
 DEFAULT_STOP_GRACE_PERIOD_S = 10.0
 """Default time between the stop signal and SIGKILL."""
-MAX_STOP_GRACE_PERIOD_S = 90.0
-"""Must stay below the timeout for removing an instance."""
+MAX_STOP_GRACE_PERIOD_S = 600.0
+MAX_DRAIN_TIMEOUT_S = 600.0
+"""The timeout for removing an instance allows for both of these maximums."""
 DEFAULT_PIDS_LIMIT = 512
 MAX_PIDS_LIMIT = 4096
 MAX_FILE_BYTES = 64 * 1024
@@ -79,6 +80,9 @@ class ContainerOptions(Value):
     in-memory directories to their mount options. An `oom_score` above 0 makes the kernel kill the container earlier
     when memory runs out. `runtime` names a runtime configured in the engine. `code_volumes` lists the `VOLUME`
     paths that the build fills with code; each image gets new volumes there, or the old code would keep running.
+
+    Before an instance stops, its in-flight requests get `drain_timeout_s` to finish; None selects the default. It
+    then gets the stop signal, and SIGKILL after `stop_grace_period_s`.
     """
 
     network: Literal["app", "none"] = "app"
@@ -93,6 +97,7 @@ class ContainerOptions(Value):
     stdin: bool = False
     stop_signal: str | None = Field(default=None, pattern=r"^[A-Za-z0-9+-]{1,20}$")
     stop_grace_period_s: float = Field(default=DEFAULT_STOP_GRACE_PERIOD_S, ge=0, le=MAX_STOP_GRACE_PERIOD_S)
+    drain_timeout_s: float | None = Field(default=None, ge=0, le=MAX_DRAIN_TIMEOUT_S)
     read_only: bool = False
     tmpfs: dict[ContainerPath, str] = {}
     code_volumes: tuple[str, ...] = ()

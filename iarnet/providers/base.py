@@ -127,8 +127,8 @@ class Provider(Protocol):
         """
         ...
 
-    async def remove(self, name: str, epoch: int) -> None:
-        """Stop an instance (SIGTERM, then SIGKILL after 10 s by default) and remove it, if it exists.
+    async def remove(self, name: str, epoch: int) -> bool:
+        """Stop an instance as `stop` does and remove it, if it exists. Return whether it had to be killed.
 
         Raises:
             SpecMismatch: The name belongs to an unmanaged object.
@@ -156,6 +156,14 @@ class Provider(Protocol):
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the size in bytes of the owner's volumes, by `ManagedResource.id`. Unknown sizes are omitted."""
+        ...
+
+    async def stop(self, name: str) -> bool:
+        """Send an instance its stop signal, then SIGKILL after its grace period. Return whether it had to be killed.
+
+        Raises:
+            NotFound: The instance does not exist.
+        """
         ...
 
     async def restart(self, name: str) -> Instance:

@@ -49,8 +49,8 @@ class FaultyProvider:
     async def deploy(self, spec: InstanceSpec) -> Instance:
         return await self._with_fault(lambda: self._deploy(spec))
 
-    async def remove(self, name: str, epoch: int) -> None:
-        await self._with_fault(lambda: self.inner.remove(name, epoch))
+    async def remove(self, name: str, epoch: int) -> bool:
+        return await self._with_fault(lambda: self.inner.remove(name, epoch))
 
     async def inspect(self, name: str) -> Instance | None:
         return await self._with_fault(lambda: self.inner.inspect(name))

@@ -417,6 +417,15 @@ async def test_restart_is_in_place(harness: ProviderHarness) -> None:
     assert (await harness.provider.restart(first.name)).state == "running"
 
 
+async def test_stop_keeps_the_instance(harness: ProviderHarness) -> None:
+    name = (await harness.provider.deploy(instance_spec(harness))).name
+    assert not await harness.provider.stop(name), "it exits on the stop signal"
+    stopped = await harness.provider.inspect(name)
+    assert stopped
+    assert stopped.state == "exited"
+    assert not await harness.provider.stop(name)
+
+
 async def test_probe_follows_readiness(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     await _until_ready(harness, instance.name)

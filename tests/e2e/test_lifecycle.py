@@ -1,9 +1,12 @@
 """How an instance starts and stops: its command, its secrets and its shutdown."""
 
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import httpx
 import pytest
 
+from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
 from tests.e2e.harness import NodeProcess, until
@@ -41,3 +44,44 @@ def test_deployment_applies_a_rotated_secret(running: NodeProcess, repositories:
     running.ok("deploy", app, "--no-fetch")
     assert running.ok("exec", app, "mailer", "printenv", "KEY").out.strip() == "second-value"
     assert set_secret("second-value") == []
+
+
+IGNORE_SIGTERM = "sh -c 'trap : TERM; while true; do sleep 1; done'"
+SLOW_SERVER = """mkdir -p /tmp/pages/cgi-bin && cd /tmp/pages
+printf '#!/bin/sh\\ntouch /tmp/busy; sleep 25; echo; echo finished\\n' > cgi-bin/slow
+chmod +x cgi-bin/slow
+exec httpd -f -p 8080
+"""
+
+
+@pytest.mark.parametrize("replicas", [1, MIN_BATCH_SIZE], ids=["single", "batch"])
+def test_forced_kill_is_an_event_and_a_note(running: NodeProcess, repositories: Path, replicas: int) -> None:
+    app = f"kill{replicas}-{running.name}"
+    stubborn = worker("stubborn", IGNORE_SIGTERM, stop_grace_period="1s")
+    polite = worker("polite", replicas=str(replicas), resources="{memory: 16Mi, cpu: 10m}")
+    running.ok("deploy", application(repositories / "kill", stubborn, polite).url, "--name", app)
+
+    def count_kills() -> int:
+        return running.ok("events", app).out.count("was killed because it did not exit within 1 s")
+
+    running.ok("restart", app, "stubborn")
+    until(lambda: count_kills() == 1, "the restart reports the kill")
+    output = running.ok("stop", app).out
+    assert output.count("was killed") == 1
+    assert "stubborn.stop_grace_period" in output
+    assert count_kills() == 2
+
+
+def test_drain_timeout_lets_a_long_request_finish(running: NodeProcess, repositories: Path) -> None:
+    app = f"drain-{running.name}"
+    compose = "services:\n  web: {build: ., ports: ['8080'], x-iarnet-drain-timeout: 2m}\n"
+    dockerfile = f'FROM {IMAGE}\nCOPY serve.sh /\nCMD ["sh", "/serve.sh"]\n'
+    source = repository(
+        repositories / "drain", compose_DOT_yaml=compose, Dockerfile=dockerfile, serve_DOT_sh=SLOW_SERVER
+    )
+    running.ok("deploy", source.url, "--name", app)
+    with ThreadPoolExecutor(1) as pool:
+        response = pool.submit(httpx.get, f"{running.address(app)}/cgi-bin/slow", timeout=120, trust_env=False)
+        until(lambda: running.cli("exec", app, "web", "ls", "/tmp/busy").code == 0, "the request is in flight")
+        running.ok("stop", app)
+        assert response.result().text.strip() == "finished"

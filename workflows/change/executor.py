@@ -10,7 +10,14 @@ from temporalio.exceptions import is_cancelled_exception
 from activities.builds import BuildActivities
 from activities.errors import to_deployment_failure
 from activities.instances import InstanceActivities
-from activities.options import BUILD_OPTIONS, DEPLOY_OPTIONS, REMOVE_OPTIONS, ActivityOptions, with_rollback_deadline
+from activities.options import (
+    BUILD_OPTIONS,
+    DEPLOY_OPTIONS,
+    REMOVE_INSTANCE_OPTIONS,
+    REMOVE_OPTIONS,
+    ActivityOptions,
+    with_rollback_deadline,
+)
 from iarnet.errors import error_from_details
 from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
 from iarnet.models.deployment import ComponentPhase
@@ -42,6 +49,7 @@ class PlanExecutor:
         started: IDs of the operations that were started.
         failed: Operations that failed and may have left something behind, in order of failure.
         results: Each finished operation, with whether it succeeded.
+        notes: Notes for the user from finished operations, such as a forced kill.
     """
 
     def __init__(
@@ -60,6 +68,7 @@ class PlanExecutor:
         self.started: set[str] = set()
         self.failed: list[Operation] = []
         self.results: list[tuple[Operation, bool]] = []
+        self.notes: list[str] = []
 
     async def run(self) -> None:
         """Execute the plan and raise the first failure, but only after all started operations have ended.
@@ -93,6 +102,8 @@ class PlanExecutor:
         operation = self._operations[step.operation]
         if self._states.get(operation.id) in ("done", "failed"):
             return
+        if step.note:
+            self.notes.append(step.note)
         if step.state == "started":
             self._mark_started(operation)
         else:
@@ -147,9 +158,11 @@ class PlanExecutor:
             return
         method, options = _ACTIVITIES[operation.kind]
         options = with_rollback_deadline(options) if self._rolling_back else options
-        await execute_on_node(
+        result = await execute_on_node(
             operation.queue, method, self._activity_input(operation), summary=_summarize(operation), options=options
         )
+        if isinstance(result, str):
+            self.notes.append(result)
 
     def _activity_input(self, operation: Operation) -> OperationInput:
         return OperationInput(
@@ -163,7 +176,7 @@ _ACTIVITIES: dict[str, tuple[Any, ActivityOptions]] = {
     "serve": (InstanceActivities.serve_app, REMOVE_OPTIONS),
     "deploy": (InstanceActivities.deploy_instance, DEPLOY_OPTIONS),
     "ready": (InstanceActivities.await_instance, DEPLOY_OPTIONS),
-    "remove": (InstanceActivities.remove_instance, REMOVE_OPTIONS),
+    "remove": (InstanceActivities.remove_instance, REMOVE_INSTANCE_OPTIONS),
     "release": (InstanceActivities.release_provider, REMOVE_OPTIONS),
 }
 

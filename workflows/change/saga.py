@@ -289,7 +289,7 @@ class ChangeSaga:
                 status=status,
                 progress=self.tracker.preview_result(status, failure),
                 failure=failure,
-                notes=self._plan.notes if self._plan else (),
+                notes=(*(self._plan.notes if self._plan else ()), *(self._executor.notes if self._executor else ())),
                 reverted_overrides=(*self._request.settings, *self._request.secrets) if status == "cancelled" else (),
                 duration_s=duration_s,
             ),

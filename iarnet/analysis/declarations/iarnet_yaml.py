@@ -26,6 +26,7 @@ from iarnet.models.component import (
     Port,
     Volume,
 )
+from iarnet.models.container import ContainerOptions
 from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.resources import Resources
 
@@ -79,6 +80,7 @@ def _component(name: str, node: YamlNode) -> DeclaredComponent:
     if env:
         declared.facts["env"] = env
     _add_publish(declared, spec)
+    _add_shutdown_times(declared, spec)
     return declared
 
 
@@ -122,6 +124,15 @@ def _add_publish(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None
         declared.facts["ports"] = (ports[0].model_copy(update={"publish": "exact", "host_port": host}), *ports[1:])
     else:
         declared.facts["publish"] = host
+
+
+def _add_shutdown_times(declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
+    options: dict[str, Any] = {}
+    for key in (key for key in _SHUTDOWN_KEYS if key in spec):
+        node = spec[key]
+        options[f"{key}_s"] = parse_duration_s(node.text(key), node.where)
+        declared.facts["container"] = _validate(ContainerOptions, options, node)
+        declared.evidence.append(FieldEvidence(key, node.text(key), node.path, node.line))
 
 
 def _add_edges(declaration: DeclarationResult, name: str, node: YamlNode, components: dict[str, YamlNode]) -> None:
@@ -357,7 +368,8 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "capabilities": ("capabilities", compose.parse_linux_capabilities),
     "working_dir": ("working_dir", lambda node: node.text("working_dir")),
 }
-COMPONENT_KEYS = (*_FIELDS, "build", "dockerfile", "publish", "needs")
+_SHUTDOWN_KEYS = ("drain_timeout", "stop_grace_period")
+COMPONENT_KEYS = (*_FIELDS, *_SHUTDOWN_KEYS, "build", "dockerfile", "publish", "needs")
 BUILD_KEYS = ("context", "dockerfile", "target", "args")
 HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")

@@ -148,16 +148,17 @@ class DockerProvider:
             fault_injection.crash_if_fault_armed("network.created")
             return network
 
-    async def remove(self, name: str, epoch: int) -> None:
-        """Stop and remove the instance's container. Volumes that may hold data are kept."""
+    async def remove(self, name: str, epoch: int) -> bool:
+        """Stop and remove the container, keeping volumes that may hold data. Return whether it was killed."""
         async with self._lock(name):
             found = await self._inspect_container(name)
             if found is None:
-                return
+                return False
             await self._fence.admit(self._require_managed_labels(name, found)[APP_LABEL], epoch)
-            await self._stopper.stop(found)
+            killed = await self._stopper.stop(found)
             fault_injection.crash_if_fault_armed("container.stopped")
             await self._remove_container(found["Id"])
+            return killed
 
     async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
         """List the containers, networks and volumes that have the owner's label."""
@@ -194,6 +195,11 @@ class DockerProvider:
         usage = await self._slow_engine.query(lambda c: c.df())
         owned = (each for each in usage["Volumes"] or () if (each["Labels"] or {}).get(OWNER_LABEL) == owner)
         return {each["Name"]: each["UsageData"]["Size"] for each in owned if each["UsageData"]["Size"] >= 0}
+
+    async def stop(self, name: str) -> bool:
+        """Stop the instance's container, and return whether it had to be killed."""
+        async with self._lock(name):
+            return await self._stopper.stop(await self._require_container(name))
 
     async def restart(self, name: str) -> Instance:
         """Stop the instance's container and start it again."""

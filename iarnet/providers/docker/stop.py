@@ -1,6 +1,7 @@
 """Graceful stopping of containers."""
 
 import asyncio
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
@@ -11,6 +12,7 @@ from iarnet.errors import Conflict
 from iarnet.models.container import DEFAULT_STOP_GRACE_PERIOD_S
 
 _STARTUP_WINDOW_S = 1.0
+_SIGKILL_EXIT_CODE = 128 + 9
 
 
 class ContainerStopper:
@@ -20,17 +22,25 @@ class ContainerStopper:
         self._engine = engine
         self._now = now
 
-    async def stop(self, container: dict[str, Any]) -> None:
+    async def stop(self, container: dict[str, Any]) -> bool:
         """Send the container's stop signal, then SIGKILL after its grace period, and wait until it exits.
 
         The defaults are SIGTERM and 10 s. A stopped or missing container is not an error.
+
+        Returns:
+            Whether the container was killed because its grace period ended.
         """
         id = container["Id"]
         if self._has_just_started(container):
             await self._signal_early(id, container["Config"].get("StopSignal") or "SIGTERM")
         grace_period_s = container["Config"].get("StopTimeout")
         grace_period_s = int(DEFAULT_STOP_GRACE_PERIOD_S) if grace_period_s is None else grace_period_s
+        deadline = time.monotonic() + grace_period_s
         await none_if_not_found(self._engine.call(lambda c: c.stop(id, timeout=grace_period_s)))
+        if not container["State"]["Running"] or time.monotonic() < deadline:
+            return False
+        stopped = await self._engine.inspect_container(id)
+        return stopped is not None and stopped["State"]["ExitCode"] == _SIGKILL_EXIT_CODE
 
     async def _signal_early(self, id: str, signal: str) -> None:
         """Send the stop signal once before the actual stop.

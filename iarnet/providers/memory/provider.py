@@ -228,13 +228,13 @@ class MemoryProvider:
         self.networks.add(app)
         return _network_at_index(self._network, address_index)
 
-    async def remove(self, name: str, epoch: int) -> None:
+    async def remove(self, name: str, epoch: int) -> bool:
         """Delete the instance, emitting `died` if it was running and then `removed`."""
         await self._step("remove", name)
         self._reject_foreign(name)
         entry = self._entries.get(name)
         if entry is None:
-            return
+            return False
         self._check_epoch(entry.spec.app, epoch)
         del self._entries[name]
         if entry.instance.state == "running":
@@ -242,6 +242,7 @@ class MemoryProvider:
             self._emit("died", entry)
         self._update(entry, state="removed")
         self._emit("removed", entry)
+        return False
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
         """Delete the application's network, its epoch and the given volumes."""
@@ -284,14 +285,19 @@ class MemoryProvider:
         await self._step("measure_volumes")
         return dict.fromkeys(self.volumes, 0) if self._owner in (owner, None) else {}
 
-    async def restart(self, name: str) -> Instance:
-        """Restart the instance, emitting `died` if it was running and then `started`."""
-        await self._step("restart", name)
+    async def stop(self, name: str) -> bool:
+        """Stop the instance, emitting `died` if it was running. A simulated instance never has to be killed."""
         entry = self._get_entry(name)
         if entry.instance.state == "running":
             self._update(entry, state="exited", exit_code=143, finished_at=self._clock())
             self._emit("died", entry)
-        return self._start(entry)
+        return False
+
+    async def restart(self, name: str) -> Instance:
+        """Restart the instance, emitting `died` if it was running and then `started`."""
+        await self._step("restart", name)
+        await self.stop(name)
+        return self._start(self._get_entry(name))
 
     async def inspect(self, name: str) -> Instance | None:
         """Return the simulated instance, or None."""

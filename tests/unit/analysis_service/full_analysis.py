@@ -58,6 +58,7 @@ API = Component(
         dns=("1.1.1.1",),
         init=False,
         stop_grace_period_s=1.5,
+        drain_timeout_s=2.5,
         tmpfs={"/tmp": "size=1m"},
         shm_bytes=64 * MIB,
         pids=7,

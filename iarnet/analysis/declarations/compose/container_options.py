@@ -124,6 +124,10 @@ def _stop_grace_period(node: YamlNode) -> float:
     return min(parse_duration_s(node.text("stop_grace_period"), node.where), MAX_STOP_GRACE_PERIOD_S)
 
 
+def _drain_timeout(node: YamlNode) -> float:
+    return parse_duration_s(node.text("x-iarnet-drain-timeout"), node.where)
+
+
 def _memory(node: YamlNode) -> int:
     return parse_memory_bytes(node.text("A memory size"), node.where)
 
@@ -161,6 +165,7 @@ _OPTIONS: tuple[tuple[str, str, Callable[[YamlNode], Any]], ...] = (
     ("stdin_open", "stdin", _flag),
     ("stop_signal", "stop_signal", _signal),
     ("stop_grace_period", "stop_grace_period_s", _stop_grace_period),
+    ("x-iarnet-drain-timeout", "drain_timeout_s", _drain_timeout),
     ("read_only", "read_only", _flag),
     ("tmpfs", "tmpfs", _tmpfs),
     ("shm_size", "shm_bytes", _memory),

@@ -65,7 +65,7 @@ def test_parses_every_container_option() -> None:
 
 def test_clamps_unbounded_options() -> None:
     container = service_facts("pids_limit: -1\nstop_grace_period: 1h\noom_score_adj: -900")["container"]
-    assert container == ContainerOptions(pids=4096, stop_grace_period_s=90)
+    assert container == ContainerOptions(pids=4096, stop_grace_period_s=600)
     assert service_facts("deploy: {resources: {limits: {pids: 9}}}")["container"] == ContainerOptions(pids=9)
 
 
