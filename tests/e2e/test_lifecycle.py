@@ -1,5 +1,6 @@
 """How an instance starts and stops: its command, its secrets and its shutdown."""
 
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -9,10 +10,31 @@ import pytest
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import PROGRAMS, NodeProcess, until
 from tests.e2e.repository import repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+
+def test_failed_migration_keeps_the_previous_revision(running: NodeProcess, repositories: Path) -> None:
+    app = f"migrate-{running.name}"
+    source = repository(
+        repositories / "migrate",
+        Dockerfile=f"FROM {IMAGE}\nCOPY . /app/\nRUN chmod +x /app/bin/*\nENV PATH=/app/bin:/bin\nEXPOSE 8000\n"
+        'CMD ["gunicorn", "app:app"]\n',
+        requirements_DOT_txt="flask\nalembic\ngunicorn\n",
+        app_DOT_py="from flask import Flask\napp = Flask(__name__)\n",
+        alembic_DOT_ini="",
+        bin__alembic="#!/bin/sh\ntrue\n",
+        bin__gunicorn="#!/bin/sh\nexec httpd -f -p 8000\n",
+    )
+    running.ok("deploy", source.url, "--name", app)
+    before = running.instances(app)
+    source.replace("bin/alembic", "true", "echo no such column; exit 1").commit()
+    failed = running.cli("deploy", app)
+    assert failed.code != 0
+    assert "no such column" in failed.out + failed.err
+    assert running.instances(app) == before
 
 
 def test_procfile_line_replaces_the_entrypoint(running: NodeProcess, repositories: Path) -> None:
@@ -39,14 +61,18 @@ def test_deployment_applies_a_rotated_secret(running: NodeProcess, repositories:
     source = application(repositories / "rotate", worker("mailer"))
     assert set_secret("first-value") == []
     running.ok("deploy", source.url, "--name", app, "--secret", f"mailer.env.KEY={app}")
-    assert set_secret("second-value") == [app]
+    command = [str(PROGRAMS / "iarnet"), "secrets", "set", app]
+    stored = subprocess.run(
+        command, input="second-value", env=running.environment, capture_output=True, text=True, check=True
+    )
+    assert f"{app} still uses the old value" in stored.stdout
     assert "mailer gets the new value" in running.ok("plan", app).out
     running.ok("deploy", app, "--no-fetch")
-    assert running.ok("exec", app, "mailer", "printenv", "KEY").out.strip() == "second-value"
+    assert "KEY=second-value" in running.ok("exec", app, "mailer", "env").out
     assert set_secret("second-value") == []
 
 
-IGNORE_SIGTERM = "sh -c 'trap : TERM; while true; do sleep 1; done'"
+IGNORE_SIGTERM = "sh -c 'trap true TERM; while true; do sleep 1; done'"
 SLOW_SERVER = """mkdir -p /tmp/pages/cgi-bin && cd /tmp/pages
 printf '#!/bin/sh\\ntouch /tmp/busy; sleep 25; echo; echo finished\\n' > cgi-bin/slow
 chmod +x cgi-bin/slow
