@@ -29,6 +29,7 @@ from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import SelectProvidersRequest
+from iarnet.placement.capacity import allocatable_resources
 from iarnet.placement.scheduler import place_components
 from iarnet.planning.data_location import pin_demands_to_data
 from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure
@@ -324,12 +325,10 @@ class PlanningActivities:
         return {s.component for s in specs if s and any((s.component, name) in moved for name in s.gateway_hosts)}
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
-        limits = {
-            provider_id: state.capacity.total.minus(state.capacity.used.minus(state.managed_usage))
-            for provider_id, state in snapshot.states.items()
-        }
+        limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}
+        cpu_limited = {id for id, state in snapshot.states.items() if state.limits.cpu_millis is not None}
         if reservations:
-            await self._store.ledger.reserve(reservations, limits)
+            await self._store.ledger.reserve(reservations, limits, cpu_limited)
             fault_injection.crash_if_fault_armed("capacity.reserved")
 
 

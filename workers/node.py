@@ -39,7 +39,7 @@ from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
-from iarnet.models.resources import Resources
+from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.observability import logging
@@ -268,7 +268,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     node_gateways = await stack.enter_async_context(
         open_node_gateways(settings, store, secrets, remote_gateways.list_gateways)
     )
-    monitors = ProviderMonitorRegistry(partial(_create_monitor, settings, store, owner, node_gateways))
+    monitors = ProviderMonitorRegistry(partial(_create_monitor, settings, store, owner, node_gateways, providers))
     stack.push_async_callback(monitors.aclose)
     builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
@@ -326,16 +326,19 @@ def _create_builder(
 
 
 def _create_monitor(
-    settings: Settings, store: SqlStore, owner: str, node_gateways: NodeGateways, provider: Provider
+    settings: Settings,
+    store: SqlStore,
+    owner: str,
+    node_gateways: NodeGateways,
+    providers: ProviderRegistry,
+    provider: Provider,
 ) -> ProviderMonitor:
-    """Create a provider's monitor. Resource limits and the system reserve apply only to the local provider."""
-
-    def cap(total: Resources) -> Resources:
-        if provider.info.origin != "internal":
-            return total
-        return settings.resource_limits.cap(total).minus(settings.system_reserve.to_resources())
-
-    return ProviderMonitor(provider, store, owner, utc_now, cap, node_gateways.get(provider.info.id))
+    """Create a provider's monitor. The node's limits and the system reserve apply only to the local provider."""
+    limits, reserve = ProviderLimits(), Resources()
+    if provider.info.origin == "internal":
+        limits, reserve = settings.resource_limits.to_provider_limits(), settings.system_reserve.to_resources()
+    limits = providers.get_limits(provider.info.id) or limits
+    return ProviderMonitor(provider, store, owner, utc_now, node_gateways.get(provider.info.id), limits, reserve)
 
 
 def _create_activities(

@@ -184,9 +184,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
 
 
 async def _load_provider_states(store: Store) -> dict[str, ProviderState]:
-    states, reserved = await asyncio.gather(store.providers.list_states(), store.ledger.sum_reserved())
-    held = {state.info.id: reserved.get(state.info.id, type(state.reserved)()) for state in states}
-    return {state.info.id: state.model_copy(update={"reserved": held[state.info.id]}) for state in states}
+    return {state.info.id: state for state in await store.providers.list_states()}
 
 
 async def _list_instances(

@@ -111,10 +111,9 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
 async def get_capacity(context: ContextDep) -> CapacityView:
     """Return the total, used, available and reserved capacity of all active providers."""
     states = [s for s in await context.store.providers.list_states() if s.status == "active"]
-    reserved = await context.store.ledger.sum_reserved()
     return CapacityView(
         total=sum((s.capacity.total for s in states), Resources()),
         used=sum((s.capacity.used for s in states), Resources()),
         available=sum((s.capacity.available for s in states), Resources()),
-        reserved=sum(reserved.values(), Resources()),
+        reserved=sum((s.reserved for s in states), Resources()),
     )

@@ -9,7 +9,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, SizeBytes
-from iarnet.models.resources import GIB, MIB, Resources
+from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 
 _ADDRESS_FORMAT_ERROR = "must look like :8083, 127.0.0.1:8083 or [::1]:8083"
 
@@ -134,10 +134,9 @@ class ResourceLimits(Value):
         default=None, alias="storage", description="maximum disk space, such as `200Gi`"
     )
 
-    def cap(self, total: Resources) -> Resources:
-        """Return `total` with each resource capped at its limit."""
-        limits = {k: getattr(self, k) for k in Resources.model_fields}
-        return Resources(**{k: v if limits[k] is None else min(v, limits[k]) for k, v in total.model_dump().items()})
+    def to_provider_limits(self) -> ProviderLimits:
+        """Return the limits as those of the local provider."""
+        return ProviderLimits(**dict(self))
 
 
 class SystemReservedResources(Value):

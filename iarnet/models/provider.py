@@ -6,7 +6,7 @@ from pydantic import BeforeValidator, Field
 
 from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.instance import Instance
-from iarnet.models.resources import Capacity, Resources
+from iarnet.models.resources import Capacity, ProviderLimits, Resources
 
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
@@ -62,7 +62,7 @@ class ProviderRegistration(Value):
     config: dict[str, str] = {}
     secrets: dict[str, str] = {}
     labels: dict[str, str] = {}
-    limits: Annotated[Resources | None, BeforeValidator(_require_numbers)] = None
+    limits: Annotated[ProviderLimits | None, BeforeValidator(_require_numbers)] = None
 
 
 class ProviderHealth(Value):
@@ -78,12 +78,14 @@ class ProviderHealth(Value):
 class ProviderState(Value):
     """The last observed state of a provider, which is the input to placement.
 
-    `reserved` is the sum of its leases. `managed_usage` is the measured usage of the instances that IARNet manages.
+    `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
+    its leases. `managed_usage` is the measured usage of the instances that IARNet manages.
     """
 
     info: ProviderInfo
     status: ProviderStatus
     capacity: Capacity
+    limits: ProviderLimits = ProviderLimits()
     reserved: Resources = Resources()
     managed_usage: Resources = Resources()
     health: ProviderHealth

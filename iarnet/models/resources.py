@@ -27,6 +27,23 @@ class Resources(Value):
         return Resources(**{k: getattr(self, k) * n for k in Resources.model_fields})
 
 
+class ProviderLimits(Value):
+    """The most that all applications together may reserve on a provider, in the units of `Resources`.
+
+    Null means no limit.
+    """
+
+    cpu_millis: int | None = Field(default=None, ge=0, examples=[4000])
+    memory_bytes: int | None = Field(default=None, ge=0, examples=[8589934592])
+    storage_bytes: int | None = Field(default=None, ge=0)
+    gpu_millis: int | None = Field(default=None, ge=0)
+
+    def cap(self, resources: Resources) -> Resources:
+        """Return `resources` with each one capped at its limit."""
+        limits = dict(self)
+        return Resources(**{k: v if limits[k] is None else min(v, limits[k]) for k, v in resources})
+
+
 class Capacity(Value):
     """The measured capacity of a provider: `total` = `used` + `available`."""
 

@@ -6,7 +6,7 @@ The monitor is a background task rather than a workflow, so only actual changes 
 import asyncio
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Sequence
 from contextlib import asynccontextmanager
 
 import structlog
@@ -16,9 +16,10 @@ from iarnet.gateway.base import Gateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
-from iarnet.models.resources import Capacity, Resources
+from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.monitoring.liveness import LivenessProber
 from iarnet.monitoring.service_network_repair import ServiceNetworkRepairer
+from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
 
@@ -38,8 +39,8 @@ log = structlog.get_logger()
 class ProviderMonitor:
     """Observes one provider, records its state and publishes its events in numbered batches.
 
-    `cap` reduces the provider's total resources to the share available to applications. Failed instances are
-    suspended in `gateway`.
+    Failed instances are suspended in `gateway`. `limits` and `system_reserve` reduce the provider's resources to the
+    share available to applications.
     """
 
     def __init__(
@@ -48,14 +49,16 @@ class ProviderMonitor:
         store: Store,
         owner: str,
         clock: Clock,
-        cap: Callable[[Resources], Resources],
         gateway: Gateway,
+        limits: ProviderLimits = ProviderLimits(),
+        system_reserve: Resources = Resources(),
     ) -> None:
         self.provider = provider
         self._store = store
         self._owner = owner
         self._clock = clock
-        self._cap = cap
+        self._limits = limits
+        self._system_reserve = system_reserve
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
         self._address_repairer = ServiceNetworkRepairer(provider, store.traffic)
@@ -102,7 +105,7 @@ class ProviderMonitor:
         """
         states = await self._store.providers.list_states()
         known = next((s for s in states if s.info.id == self.provider.info.id), None)
-        if known and known.status == "active":
+        if known and known.status == "active" and known.limits == self._limits:
             self._capacity, self._managed_usage = known.capacity, known.managed_usage
             await self._save_health(await self.provider.check_health())
         else:
@@ -226,8 +229,7 @@ class ProviderMonitor:
         self._managed_usage = Resources(
             cpu_millis=sum(u.cpu_millis for u in usage), memory_bytes=sum(u.memory_bytes for u in usage)
         )
-        total = self._cap(measured.total)
-        self._capacity = Capacity(total=total, used=measured.used, available=total.minus(measured.used))
+        self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
 
     async def _wait_until_reachable(self) -> None:
@@ -252,6 +254,7 @@ class ProviderMonitor:
                 info=self.provider.info,
                 status=status,
                 capacity=self._capacity,
+                limits=self._limits,
                 managed_usage=self._managed_usage,
                 health=health,
                 seen_at=self._clock(),

@@ -4,19 +4,10 @@ from collections.abc import Callable, Sequence
 
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
-from iarnet.models.resources import GIB, MIB, Resources
+from iarnet.models.resources import GIB, MIB
+from iarnet.placement.capacity import enforced_resources, free_resources
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
-
-
-def free_resources(state: ProviderState) -> Resources:
-    """Return a provider's free resources: `total − reserved − foreign`.
-
-    Foreign usage is everything not used by managed instances. Those count by their reservation, not their current
-    usage.
-    """
-    foreign = state.capacity.used.minus(state.managed_usage)
-    return state.capacity.total.minus(state.reserved).minus(foreign)
 
 
 def filter_by_status(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
@@ -58,16 +49,16 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
 
 
 def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider with too little free memory, storage or GPU.
+    """Reject a provider with too little free memory, storage or GPU, or whose CPU limit would be exceeded.
 
-    CPU usage fluctuates, so it is scored instead, unless one instance requests more cores than the provider has.
+    Without a limit, CPU is only scored, unless one instance requests more cores than the provider has.
     """
     cores = state.capacity.total.cpu_millis
     for demand in demands:
         if demand.resources.cpu_millis > cores:
             requested = demand.resources.cpu_millis
             return f"{demand.component} requests {requested / 1000:g} cores, provider has {cores / 1000:g}"
-    shortages = (_describe_shortage(kind, demands, state) for kind in ("memory_bytes", "storage_bytes", "gpu_millis"))
+    shortages = (_describe_shortage(kind, demands, state) for kind in enforced_resources(state))
     return "; ".join(filter(None, shortages)) or None
 
 
@@ -124,6 +115,6 @@ def find_provider_rejection(demands: Sequence[PlacementDemand], state: ProviderS
 
 
 def _format_amount(name: str, value: int) -> str:
-    if name == "gpu":
+    if name in ("cpu", "gpu"):
         return f"{value / 1000:g}"
     return f"{value / GIB:.1f} GiB" if value >= GIB else f"{value // MIB} MiB"

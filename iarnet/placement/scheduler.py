@@ -6,19 +6,20 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignment, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.filters import (
-    count_fitting_replicas,
-    find_provider_rejection,
-    free_resources,
-    largest_resource_demand,
-)
+from iarnet.placement.capacity import enforced_resources, free_resources
+from iarnet.placement.filters import count_fitting_replicas, find_provider_rejection, largest_resource_demand
 from iarnet.placement.scorers import score_provider
 
 _NO_PROVIDER_HINT = (
     "Start Docker on this machine, or connect a provider with `iarnet providers add`. `iarnet "
     "providers ls` lists them."
 )
-_SMALL_OVERRIDES = {"memory_bytes": "memory=128Mi", "storage_bytes": "storage=1Gi", "gpu_millis": "gpu=0"}
+_SMALL_OVERRIDES = {
+    "memory_bytes": "memory=128Mi",
+    "storage_bytes": "storage=1Gi",
+    "gpu_millis": "gpu=0",
+    "cpu_millis": "cpu=0.1",
+}
 
 
 def place_components(
@@ -111,7 +112,10 @@ def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[Provide
     lacking = (
         k
         for k in _SMALL_OVERRIDES
-        if all(getattr(requested, k) > getattr(free_resources(state), k) for state in states)
+        if all(
+            k in enforced_resources(state) and getattr(requested, k) > getattr(free_resources(state), k)
+            for state in states
+        )
     )
     kind = next(lacking, "memory_bytes")
     biggest, fit = (

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from iarnet.models.placement import PlacementDemand, ProviderScore
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
-from iarnet.placement.filters import free_resources
+from iarnet.placement.capacity import free_resources
 
 PlacementScorer = Callable[[Sequence[PlacementDemand], ProviderState], float]
 

@@ -11,6 +11,7 @@ from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.models.resources import ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, SecretReader
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
@@ -51,6 +52,7 @@ class ProviderRegistry:
         self._secrets = secrets
         self._docker = docker
         self._providers: dict[str, Provider] = {}
+        self._limits: dict[str, ProviderLimits | None] = {}
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
 
     def get(self, provider_id: str) -> Provider:
@@ -66,6 +68,10 @@ class ProviderRegistry:
     def all(self) -> list[Provider]:
         """Return all providers in the order in which they were added."""
         return list(self._providers.values())
+
+    def get_limits(self, provider_id: str) -> ProviderLimits | None:
+        """Return the limits that a provider was registered with, if any."""
+        return self._limits.get(provider_id)
 
     async def discover_local_docker(self, urls: Iterable[str]) -> Provider | None:
         """Add the first reachable engine among `urls` as the local provider and return it.
@@ -101,11 +107,13 @@ class ProviderRegistry:
             raise AlreadyExists(f"Provider {registration.id} already exists.", hint="Choose another ID.")
         provider, directory = await self._create_provider(registration)
         self._providers[registration.id] = provider
+        self._limits[registration.id] = registration.limits
         self._directories[registration.id] = directory
         return provider
 
     async def unregister(self, provider_id: str) -> None:
         """Close a provider and delete its credential files. Its instances keep running."""
+        self._limits.pop(provider_id, None)
         provider = self._providers.pop(provider_id, None)
         if provider is not None:
             await provider.aclose()

@@ -278,7 +278,7 @@ class ProviderRepository(Protocol):
         ...
 
     async def list_states(self) -> list[ProviderState]:
-        """Return the last observed state of every provider, sorted by ID."""
+        """Return the last observed state of every provider, sorted by ID. `reserved` is the ledger's current sum."""
 
     async def claim_home(self, state: ProviderState) -> str:
         """Claim a provider for the node in `state`, and return its owning node. The first claim wins."""
@@ -288,7 +288,9 @@ class ProviderRepository(Protocol):
 class ResourceLedger(Protocol):
     """Accounting of provider resources and host ports. It never oversubscribes a provider."""
 
-    async def reserve(self, leases: list[Lease], limits: dict[str, Resources]) -> None:
+    async def reserve(
+        self, leases: list[Lease], limits: dict[str, Resources], cpu_limited: Collection[str] = ()
+    ) -> None:
         """Reserve all leases or none.
 
         The call is idempotent by lease ID: it replaces an existing lease, keeps it active if it is, and never rejects
@@ -297,6 +299,7 @@ class ResourceLedger(Protocol):
         Args:
             leases: The leases to reserve.
             limits: The allocatable resources of each provider. Memory, storage and GPU are enforced.
+            cpu_limited: The providers on which CPU is enforced too. Elsewhere it can be overcommitted.
 
         Raises:
             InsufficientCapacity: A provider lacks a resource; the message names both.

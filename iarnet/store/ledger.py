@@ -15,8 +15,7 @@ from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows
 
-_ENFORCED_RESOURCES = ("memory_bytes", "storage_bytes", "gpu_millis")
-"""CPU is not enforced; it only affects placement scores."""
+_INCOMPRESSIBLE_RESOURCES = ("memory_bytes", "storage_bytes", "gpu_millis")
 
 _lease = tables.leases.c
 _port = tables.ports.c
@@ -43,14 +42,18 @@ class SqlResourceLedger:
         self._database = database
         self._clock = clock
 
-    async def reserve(self, leases: list[Lease], limits: dict[str, Resources]) -> None:
+    async def reserve(
+        self, leases: list[Lease], limits: dict[str, Resources], cpu_limited: Collection[str] = ()
+    ) -> None:
         """Delete expired leases, check the limits and write the new leases in one transaction."""
         requested = {lease.id: lease for lease in leases}
         _require_limits(requested.values(), limits)
         if not requested:
             return
         now = self._clock()
-        await self._database.write_serializable(lambda connection: _reserve(connection, requested, limits, now))
+        await self._database.write_serializable(
+            lambda connection: _reserve(connection, requested, limits, cpu_limited, now)
+        )
 
     async def activate(self, lease_id: str) -> None:
         """Clear a lease's expiry time, or raise `NotFound`."""
@@ -69,10 +72,8 @@ class SqlResourceLedger:
 
     async def sum_reserved(self) -> dict[str, Resources]:
         """Sum the unexpired leases by provider."""
-        now = {"now": self._clock()}
-        return await self._database.read(
-            lambda c: {row.provider_id: _row_to_resources(row) for row in select_rows(c, _RESERVED, now)}
-        )
+        now = self._clock()
+        return await self._database.read(lambda connection: sum_leases(connection, now))
 
     async def claim_port(
         self, provider_id: str, app: str, key: str, host_port: HostPort, released_keys: Collection[str] = ()
@@ -98,6 +99,11 @@ class SqlResourceLedger:
         await self._database.write_serializable(lambda connection: connection.execute(statement))
 
 
+def sum_leases(connection: Connection, now: datetime) -> dict[str, Resources]:
+    """Sum the unexpired leases by provider in the caller's transaction."""
+    return {row.provider_id: _row_to_resources(row) for row in select_rows(connection, _RESERVED, {"now": now})}
+
+
 def activate_lease(connection: Connection, lease_id: str) -> None:
     """Activate a lease in the caller's transaction, or raise `NotFound`.
 
@@ -118,7 +124,11 @@ def release_leases(connection: Connection, lease_ids: Collection[str]) -> None:
 
 
 def _reserve(
-    connection: Connection, requested: dict[str, Lease], limits: dict[str, Resources], now: datetime
+    connection: Connection,
+    requested: dict[str, Lease],
+    limits: dict[str, Resources],
+    cpu_limited: Collection[str],
+    now: datetime,
 ) -> None:
     provider_ids = sorted({lease.provider_id for lease in requested.values()})
     connection.execute(_EXPIRE, {"providers": provider_ids, "now": now})
@@ -130,7 +140,8 @@ def _reserve(
         )
         new = [lease for lease in requested.values() if lease.provider_id == provider_id]
         old = [lease for lease in held.values() if lease.provider_id == provider_id]
-        _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id])
+        enforced = Resources.model_fields if provider_id in cpu_limited else _INCOMPRESSIBLE_RESOURCES
+        _require_capacity(provider_id, others, old=old, new=new, limit=limits[provider_id], enforced=enforced)
     release_leases(connection, requested)
     connection.execute(
         tables.leases.insert(),
@@ -177,14 +188,20 @@ def _require_limits(requested: Iterable[Lease], limits: dict[str, Resources]) ->
 
 
 def _require_capacity(
-    provider_id: str, others: Resources, *, old: list[Lease], new: list[Lease], limit: Resources
+    provider_id: str,
+    others: Resources,
+    *,
+    old: list[Lease],
+    new: list[Lease],
+    limit: Resources,
+    enforced: Iterable[str],
 ) -> None:
     """Reject leases that exceed the limit.
 
     Resources already held pass, so a retry succeeds even if the limit shrank.
     """
     before, after = _sum(old), _sum(new)
-    for key in _ENFORCED_RESOURCES:
+    for key in enforced:
         needed, free = getattr(after, key), getattr(limit, key) - getattr(others, key)
         if needed > max(free, getattr(before, key)):
             format_amount = format_milli_units if key.endswith("millis") else format_size

@@ -6,8 +6,10 @@ from sqlalchemy import Connection, bindparam, select, update
 
 from iarnet.errors import AlreadyExists
 from iarnet.models.provider import ProviderRegistration, ProviderState
-from iarnet.store.base import MAX_CLOCK_SKEW
+from iarnet.models.resources import Resources
+from iarnet.store.base import MAX_CLOCK_SKEW, Clock
 from iarnet.store.database import Database
+from iarnet.store.ledger import sum_leases
 from iarnet.store.statements import (
     delete_rows,
     insert_if_absent,
@@ -28,8 +30,9 @@ _REPLACE_FUTURE_STATE = update(provider_states).where(
 class SqlProviderRepository:
     """SQL implementation of `ProviderRepository`."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, clock: Clock) -> None:
         self._database = database
+        self._clock = clock
 
     async def register(self, registration: ProviderRegistration) -> None:
         """Insert a registration. Repeating an identical one succeeds."""
@@ -82,5 +85,14 @@ class SqlProviderRepository:
         return await self._database.write(work)
 
     async def list_states(self) -> list[ProviderState]:
-        """Read all states, ordered by provider ID."""
-        return await self._database.read(lambda connection: [*select_rows(connection, _STATES).scalars()])
+        """Read all states, ordered by provider ID, with `reserved` taken from the ledger."""
+        now = self._clock()
+
+        def work(connection: Connection) -> list[ProviderState]:
+            reserved = sum_leases(connection, now)
+            return [
+                state.model_copy(update={"reserved": reserved.get(state.info.id, Resources())})
+                for state in select_rows(connection, _STATES).scalars()
+            ]
+
+        return await self._database.read(work)

@@ -27,7 +27,7 @@ class SqlStore:
         self.events = SqlEventRepository(database, clock)
         self.instances = SqlInstanceRepository(database, clock)
         self.volumes = SqlVolumeRepository(database)
-        self.providers = SqlProviderRepository(database)
+        self.providers = SqlProviderRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)

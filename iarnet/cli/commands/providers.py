@@ -16,7 +16,7 @@ _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider I
 
 
 def list_providers(ctx: typer.Context) -> None:
-    """List providers and their free capacity."""
+    """List providers and their reserved and free capacity."""
     session = get_session(ctx)
     found = session.client.get("providers")
     if session.output.json:
@@ -24,9 +24,11 @@ def list_providers(ctx: typer.Context) -> None:
     rows = [_row(state) for state in found["providers"]]
     seen = {state["info"]["id"] for state in found["providers"]}
     rows += [
-        (r["id"], r["type"], "pending", r["url"], "", "", "") for r in found["registrations"] if r["id"] not in seen
+        (r["id"], r["type"], "pending", r["url"], "", "", "", "")
+        for r in found["registrations"]
+        if r["id"] not in seen
     ]
-    columns = ("provider", "type", "status", "host", "cores free", "memory free", "problem")
+    columns = ("provider", "type", "status", "host", "cores free", "memory free", "reserved", "problem")
     return session.output.print_table(columns, rows)
 
 
@@ -96,11 +98,19 @@ def remove_provider(ctx: typer.Context, provider: _ProviderArgument, yes: YesOpt
     session.output.print_result({"id": provider, "removed": True}, f"Removed provider {provider}.")
 
 
-def _row(state: dict[str, Any]) -> tuple[Any, ...]:
-    info, free = state["info"], state["capacity"]["available"]
-    host = f"{info['host']}:{info['port']}" if info["port"] else info["host"]
-    capacity = (format_milli_units(free["cpu_millis"]), format_size(free["memory_bytes"]))
-    return (info["id"], info["type"], colorize_status(state["status"]), host, *capacity, state["health"]["problem"])
+def _row(document: dict[str, Any]) -> tuple[Any, ...]:
+    from iarnet.models.provider import ProviderState
+    from iarnet.placement.capacity import free_resources
+
+    state = ProviderState.model_validate(document)
+    info, reserved, free = state.info, state.reserved, free_resources(state)
+    host = f"{info.host}:{info.port}" if info.port else info.host
+    capacity = (
+        format_milli_units(free.cpu_millis),
+        format_size(free.memory_bytes),
+        f"{format_milli_units(reserved.cpu_millis)} cores, {format_size(reserved.memory_bytes)}",
+    )
+    return (info.id, info.type, colorize_status(state.status), host, *capacity, state.health.problem)
 
 
 def _format_health(health: dict[str, Any]) -> str:

@@ -234,3 +234,11 @@ async def test_release_ports_honors_keep(store: SqlStore) -> None:
 
 def _tcp(port: int) -> HostPort:
     return port, "tcp"
+
+
+async def test_cpu_is_enforced_where_it_has_a_limit(store: SqlStore) -> None:
+    core, limits = Resources(cpu_millis=1000), {"box": Resources(cpu_millis=1500)}
+    await store.ledger.reserve([lease("a", resources=core)], limits, {"box"})
+    with pytest.raises(InsufficientCapacity, match=r"insufficient cpu: 1 requested, 0\.5 free of 1\.5"):
+        await store.ledger.reserve([lease("b", resources=core)], limits, {"box"})
+    await store.ledger.reserve([lease("b", resources=core)], limits, {"cloud"})

@@ -285,7 +285,7 @@ def test_file_overrides_docker_host_variable(load):
 def test_limits_cap_each_resource_independently(load):
     total = Resources(cpu_millis=4000, memory_bytes=100, gpu_millis=0)
     limits = load("resource_limits: {cpu: 2, memory: 1Gi}").settings.resource_limits
-    assert limits.cap(total) == Resources(cpu_millis=2000, memory_bytes=100)
+    assert limits.to_provider_limits().cap(total) == Resources(cpu_millis=2000, memory_bytes=100)
 
 
 def test_formats_values_as_in_a_file(load):

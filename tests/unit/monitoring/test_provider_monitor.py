@@ -12,7 +12,7 @@ from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind
-from iarnet.models.resources import Resources
+from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.models.source import GitSource
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, EXPECTED_RESTART_EVENTS
 from iarnet.monitoring.provider_monitor import ProviderMonitor, filter_unexpected_events, merge_event_batches
@@ -26,7 +26,7 @@ BEFORE, NOW = Resources(cpu_millis=1000, memory_bytes=2**30), Resources(cpu_mill
 
 
 def create_monitor(store: SqlStore, provider: MemoryProvider) -> ProviderMonitor:
-    return ProviderMonitor(provider, store, "here", clock, lambda total: total, NoopGateway())
+    return ProviderMonitor(provider, store, "here", clock, NoopGateway())
 
 
 async def stored_state(store: SqlStore) -> tuple[str, Resources]:
@@ -46,6 +46,14 @@ async def test_reuses_stored_capacity_until_measured(store: SqlStore) -> None:
     assert await stored_state(store) == ("active", BEFORE)
     await after.measure()
     assert await stored_state(store) == ("active", NOW)
+
+
+async def test_changed_limits_apply_at_startup(store: SqlStore) -> None:
+    provider = MemoryProvider("one", total=NOW)
+    await create_monitor(store, provider).initialize()
+    limits = ProviderLimits(**dict(BEFORE))
+    await ProviderMonitor(provider, store, "here", clock, NoopGateway(), limits).initialize()
+    assert await stored_state(store) == ("active", BEFORE)
 
 
 async def test_measures_previously_unreachable_provider(store: SqlStore) -> None:

@@ -39,9 +39,7 @@ class SignalRecorder:
 
 @pytest.fixture
 async def monitors(store: SqlStore) -> AsyncIterator[ProviderMonitorRegistry]:
-    registry = ProviderMonitorRegistry(
-        lambda p: ProviderMonitor(p, store, "here", clock, lambda total: total, NoopGateway())
-    )
+    registry = ProviderMonitorRegistry(lambda p: ProviderMonitor(p, store, "here", clock, NoopGateway()))
     yield registry
     await registry.aclose()
 

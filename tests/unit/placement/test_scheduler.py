@@ -10,7 +10,7 @@ from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.placement.filters import free_resources
+from iarnet.placement.capacity import free_resources
 from iarnet.placement.scheduler import place_components
 
 

@@ -89,7 +89,7 @@ class SupervisorHarness:
 
     def _monitor(self, provider: Provider) -> ProviderMonitor:
         self.watched.append(provider.info.id)
-        return ProviderMonitor(provider, self.store, "here", clock, lambda total: total, NoopGateway())
+        return ProviderMonitor(provider, self.store, "here", clock, NoopGateway())
 
 
 @pytest.fixture
