@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.app import Revision
+from iarnet.models.component import Component
 from iarnet.secrets.base import SecretStore, credential_secret_name
 
 
@@ -23,13 +24,19 @@ async def check_credential_exists(secrets: SecretStore, credential: str | None) 
 
 def check_component_exists(revision: Revision, component: str) -> None:
     """Raise `NotFound` if the revision has no such component."""
-    if revision.get_component(component) is None:
-        names = ", ".join(c.name for c in revision.components)
-        raise NotFound(
-            f"Application {revision.app!r} has no component {component!r}.",
-            where=component,
-            hint=f"Available components: {names}.",
-        )
+    check_components_exist(revision.app, revision.components, [component])
+
+
+def check_components_exist(app: str, components: Iterable[Component], names: Iterable[str]) -> None:
+    """Raise `NotFound` for the first of `names` that is not among the application's `components`."""
+    known = [component.name for component in components]
+    for name in names:
+        if name not in known:
+            raise NotFound(
+                f"Application {app!r} has no component {name!r}.",
+                where=name,
+                hint=f"Available components: {', '.join(known)}.",
+            )
 
 
 def not_running_error(app: str, component: str = "") -> Conflict:

@@ -583,6 +583,22 @@ async def test_compat_api_deploys_repository(node: ServedApi) -> None:
     assert (await node.finish_and_get_request(run))["components"] == ["web", "db"]
 
 
+async def test_compat_deployment_of_unknown_component_is_rejected(shop: ServedApi) -> None:
+    path, before = "/application/apps/shop/deploy-components", await shop.store.deployments.list("shop")
+    error = await shop.post(path, {"components": ["web", "wbe"]}, status=404)
+    assert (error["code"], error["where"], error["hint"]) == ("NotFound", "wbe", "Available components: web, db.")
+    assert await shop.store.deployments.list("shop") == before
+
+
+async def test_compat_deployment_finds_component_of_newer_commit(shop: ServedApi) -> None:
+    git = (await shop.store.apps.get("shop")).git
+    older = SourceSnapshot(app="shop", git=git, commit="a" * 40, tree="b" * 40, fetched_at=datetime.now(UTC))
+    await shop.store.revisions.save_source(older)
+    await shop.store.revisions.save_analysis("shop", Analysis(tree=older.tree, components=(WEB,)))
+    run = await shop.post("/application/apps/shop/deploy-components", {"components": ["db"]})
+    assert (await shop.finish_and_get_request(run))["components"] == ["db"]
+
+
 async def test_import_of_other_ref_updates_app(shop: ServedApi) -> None:
     run = await shop.post(f"{V1}/apps/shop/import", {"ref": "v2"})
     assert run["workflow_id"] == "import.shop.v2"

@@ -13,6 +13,7 @@ from api.routes.logs import read_log_tail
 from api.runs.starter import RunAccepted
 from api.schemas import compat
 from api.schemas.requests import build_git_source, derive_name
+from api.validation.reference_checks import check_components_exist
 from api.views.apps import load_app_view, load_app_views
 from api.views.traffic_stats import load_app_view_with_traffic
 from iarnet.errors import (
@@ -23,6 +24,7 @@ from iarnet.errors import (
     NothingToRun,
     PrerequisiteMissing,
 )
+from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult, ChangeRequest, ImportAppResult, ImportRequest
 
@@ -101,12 +103,7 @@ async def list_components(app: AppName, context: ContextDep) -> compat.CompatCom
 )
 async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep) -> compat.CompatAnalysis:
     """Analyze an application and wait up to five minutes for the result."""
-    try:
-        async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
-            return await _run_analysis(app, context, starter, runs)
-    except TimeoutError:
-        hint = f"Check again later with `iarnet analyze {app}`."
-        raise PrerequisiteMissing(f"The analysis of {app!r} is still running.", where=app, hint=hint) from None
+    return compat.to_compat_analysis(await _run_analysis(app, context, starter, runs))
 
 
 @router.post(
@@ -114,13 +111,19 @@ async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, ru
     operation_id="compatDeployComponents",
     summary="Deploy components",
     status_code=202,
-    responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
+    responses=error_responses(NotFound, NothingToRun, ChangeInProgress, PrerequisiteMissing),
 )
 async def deploy_components(
-    app: AppName, context: ContextDep, starter: StarterDep, body: DeployComponentsBody
+    app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DeployComponentsBody
 ) -> RunAccepted:
-    """Start deploying components and their dependencies."""
+    """Start deploying components and their dependencies.
+
+    A component that the last analysis did not find is looked up in the latest commit before the request is rejected.
+    """
     await context.store.apps.get(app)
+    if not set(body.components) <= await _list_analyzed_components(app, context):
+        analysis = await _run_analysis(app, context, starter, runs, fetch=True)
+        check_components_exist(app, analysis.components, body.components)
     return await starter.change("DeployApp", ChangeRequest(app=app, cause="deploy", components=body.components))
 
 
@@ -133,15 +136,29 @@ async def get_logs(
     return compat.CompatLogList(logs=[compat.to_compat_log_line(line) for line in log.lines])
 
 
-async def _run_analysis(app: str, context: ContextDep, starter: StarterDep, runs: RunsDep) -> compat.CompatAnalysis:
-    """Run the analysis. If the application has no source yet, start or join its import first."""
+async def _list_analyzed_components(app: str, context: ContextDep) -> set[str]:
+    try:
+        return {component.name for component in (await load_latest_analysis(context.store, app)).components}
+    except NotFound:
+        return set()
+
+
+async def _run_analysis(
+    app: str, context: ContextDep, starter: StarterDep, runs: RunsDep, *, fetch: bool = False
+) -> Analysis:
+    """Run the analysis. With `fetch`, or if the application has no source yet, start or join its import first."""
     state = await context.store.apps.get(app)
     source = await context.store.revisions.get_source(app)
-    if source is None:
-        run = await starter.import_app(ImportRequest(app=app), state.git.ref)
-        commit = (await runs.result(run.workflow_id, run.run_id, ImportAppResult)).commit
-    else:
-        commit = source.commit
-    run = await starter.analyze_app(AnalyzeRequest(app=app, commit=commit))
-    await runs.result(run.workflow_id, run.run_id, AnalyzeResult)
-    return compat.to_compat_analysis(await load_latest_analysis(context.store, app))
+    try:
+        async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
+            if fetch or source is None:
+                run = await starter.import_app(ImportRequest(app=app), state.git.ref)
+                commit = (await runs.result(run.workflow_id, run.run_id, ImportAppResult)).commit
+            else:
+                commit = source.commit
+            run = await starter.analyze_app(AnalyzeRequest(app=app, commit=commit))
+            await runs.result(run.workflow_id, run.run_id, AnalyzeResult)
+    except TimeoutError:
+        hint = f"Check again later with `iarnet analyze {app}`."
+        raise PrerequisiteMissing(f"The analysis of {app!r} is still running.", where=app, hint=hint) from None
+    return await load_latest_analysis(context.store, app)
