@@ -106,13 +106,14 @@ class PlanningActivities:
             return None
         async with auto_heartbeat():
             snapshot = await load_app_snapshot(self._store, self._providers, self._owner, prepare.request.app)
+            target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
             plan = await (
-                self._plan_deployment(prepare, snapshot)
-                if prepare.kind == "deploy"
-                else self._plan_teardown(prepare, snapshot)
+                self._plan_deployment(prepare, target, snapshot) if target else self._plan_teardown(prepare, snapshot)
             )
             plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
             _check_size(plan)
+            if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
+                await self._revisions.save_target(target, prepare.request)
             if not prepare.dry_run and not prepare.compensation:
                 await self._store.deployments.save_plan(prepare.deployment.id, plan)
             return plan
@@ -176,8 +177,9 @@ class PlanningActivities:
         keys = {each.name for each in found if each.kind == "volume" and each.app == app and not each.misnamed}
         return tuple(sorted(keys | {each.key for each in snapshot.volumes if each.provider_id == provider_id}))
 
-    async def _plan_deployment(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
-        target = await self._revisions.resolve_target(prepare)
+    async def _plan_deployment(
+        self, prepare: PrepareChangeInput, target: TargetRevision, snapshot: AppStateSnapshot
+    ) -> Plan:
         revision = target.revision
         request = prepare.request
         names = [c.name for c in revision.components]

@@ -32,12 +32,15 @@ class TargetRevision:
     """The revision to deploy, with the build request of each component that is built from source.
 
     `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
-    reapplies.
+    reapplies. `is_new` means that the revision is not stored yet, and `has_overrides` that the request's overrides
+    belong to it.
     """
 
     revision: Revision
     builds: dict[str, BuildRequest]
     deferred_overrides: tuple[str, ...] = ()
+    is_new: bool = False
+    has_overrides: bool = False
 
 
 class RevisionResolver:
@@ -60,33 +63,45 @@ class RevisionResolver:
         self._clock = clock
 
     async def resolve_target(self, prepare: PrepareChangeInput) -> TargetRevision:
-        """Return the revision to deploy. Unless this is a dry run, store it and create its generated secrets."""
+        """Return the revision to deploy. Unless this is a dry run, create its generated secrets.
+
+        The revision and the overrides are stored by `save_target`, once the request is accepted.
+        """
         request = prepare.request
         app = await self._store.apps.get(request.app)
         if request.revision is not None and (prepare.compensation or not (request.settings or request.secrets)):
             revision = await self._load(app, request.revision)
-            if await self._has_unreachable_instances(revision):
-                revision = await self._renumber(revision, prepare.dry_run)
-            return TargetRevision(
-                revision, await self._build_requests(app, revision), _differing_keys(app.settings, revision.settings)
-            )
+            if is_new := await self._has_unreachable_instances(revision):
+                revision = await self._renumber(revision)
+            deferred = _differing_keys(app.settings, revision.settings)
+            return TargetRevision(revision, await self._build_requests(app, revision), deferred, is_new=is_new)
         running = await self._current(app)
         if request.cause == "migrate" and running:
             # A migration moves the running revision and picks up no newer source or overrides.
-            revision = await self._renumber(running, prepare.dry_run)
-            return TargetRevision(revision, await self._build_requests(app, revision))
+            revision = await self._renumber(running)
+            return TargetRevision(revision, await self._build_requests(app, revision), is_new=True)
         overrides = _merge_overrides(app.settings, request)
         _check_observed_conflicts(app.name, overrides, request.observed)
+        revision = await self._build_requested(app, prepare, overrides, running)
         try:
-            revision = await self._build_requested(app, prepare, overrides, running)
+            _validate(revision)
         except MissingVariable:
-            await self._save_overrides(
-                app, overrides, prepare
-            )  # the overrides are valid; variables may be set one at a time
+            if not prepare.dry_run:  # required variables may be set one at a time
+                _, analysis = await self._load_analysis(app, revision.commit)
+                await self._save_overrides(_select_required_variables(request, analysis.components))
             raise
-        await self._save_overrides(app, overrides, prepare)
-        revision = await self._save(revision, prepare.dry_run)
-        return TargetRevision(revision, await self._build_requests(app, revision))
+        if not prepare.dry_run:
+            await self._ensure_secrets(revision)  # first, because the revision records their versions
+        revision, is_new = await self._assign_number(await self._with_secret_versions(revision))
+        return TargetRevision(revision, await self._build_requests(app, revision), is_new=is_new, has_overrides=True)
+
+    async def save_target(self, target: TargetRevision, request: ChangeRequest) -> None:
+        """Store the revision and the overrides of an accepted request."""
+        if target.has_overrides:
+            await self._save_overrides(request)
+        if target.is_new:
+            await self._store.revisions.save(target.revision)
+            fault_injection.crash_if_fault_armed("revision.saved")
 
     async def resolve_latest(self, name: str) -> Revision:
         """Return the latest revision or, if there is none, build and validate the first one without storing it."""
@@ -107,12 +122,12 @@ class RevisionResolver:
     ) -> Revision:
         request = prepare.request
         if request.revision is not None:
-            return _validate(await self._with_overrides(app, await self._load(app, request.revision), request))
+            return await self._with_overrides(app, await self._load(app, request.revision), request)
         new = await self._build_revision(app, prepare.commit, overrides, running)
         if request.components:
             selected = dependency_closure(request.components, [c.name for c in new.components], new.edges)
             new = build_partial_revision(new, selected, await self._deployed_part(app, running or new))
-        return _validate(new)
+        return new
 
     async def _deployed_part(self, app: App, revision: Revision) -> Revision:
         """Return `revision`, reduced to the components that have instances if no deployment ever succeeded."""
@@ -138,20 +153,6 @@ class RevisionResolver:
         merged = build_partial_revision(new, selected, old.model_copy(update={"components": varied}))
         return merged.model_copy(update={"settings": overrides})
 
-    async def _save(self, revision: Revision, dry_run: bool) -> Revision:
-        """Reuse the latest revision if nothing changed; otherwise store this one under the next number."""
-        if not dry_run:
-            await self._ensure_secrets(revision)  # first, because the revision records their versions
-        revision = await self._with_secret_versions(revision)
-        latest = await self._latest_stored(revision.app)
-        same = latest if latest and _is_equivalent(latest, revision) else None
-        revision = same or revision.model_copy(update={"number": latest.number + 1 if latest else 1})
-        if not dry_run:
-            if not same:
-                await self._store.revisions.save(revision)
-            fault_injection.crash_if_fault_armed("revision.saved")
-        return revision
-
     async def _with_secret_versions(self, revision: Revision) -> Revision:
         """Record the current version of each secret. Skipped components keep the versions that they run with."""
         versions = dict(revision.secret_versions)
@@ -164,17 +165,22 @@ class RevisionResolver:
             versions[component.name] = {name: current[name] or "" for name in sorted(component.secret_names)}
         return revision.model_copy(update={"secret_versions": versions})
 
-    async def _save_overrides(self, app: App, overrides: AppOverrides, prepare: PrepareChangeInput) -> None:
-        if overrides != app.settings and not prepare.dry_run:
-            await self._store.apps.set_overrides(app.name, overrides)
+    async def _assign_number(self, revision: Revision) -> tuple[Revision, bool]:
+        """Return the revision with its number, and whether it is new. If nothing changed, reuse the latest one."""
+        latest = await self._latest_stored(revision.app)
+        if latest and _is_equivalent(latest, revision):
+            return latest, False
+        return revision.model_copy(update={"number": latest.number + 1 if latest else 1}), True
 
-    async def _renumber(self, revision: Revision, dry_run: bool) -> Revision:
+    async def _save_overrides(self, request: ChangeRequest) -> None:
+        stored = (await self._store.apps.get(request.app)).settings
+        if (merged := _merge_overrides(stored, request)) != stored:
+            await self._store.apps.set_overrides(request.app, merged)
+
+    async def _renumber(self, revision: Revision) -> Revision:
         """Copy the revision under a new number, because unreachable instances still hold the old names."""
         latest = await self._latest_stored(revision.app) or revision
-        copy = revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
-        if not dry_run:
-            await self._store.revisions.save(copy)
-        return copy
+        return revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
 
     async def _has_unreachable_instances(self, revision: Revision) -> bool:
         """Check whether instances of the revision may still run on an unreachable provider."""
@@ -284,6 +290,17 @@ def _validate(revision: Revision) -> Revision:
         validate_component(revision.app, component)
     topological_order((c.name for c in revision.components), revision.edges)
     return revision
+
+
+def _select_required_variables(request: ChangeRequest, components: Sequence[Component]) -> ChangeRequest:
+    """Return the request with only the overrides that give a value to a required variable or to a file."""
+    required = {f"{c.name}.env.{env.name}" for c in components for env in c.env if env.required}
+    required |= {f"{c.name}.file.{file.name}" for c in components for file in c.files}
+
+    def select(values: Mapping[str, str]) -> dict[str, str]:
+        return {key: value for key, value in values.items() if value and key in required}
+
+    return ChangeRequest(app=request.app, settings=select(request.settings), secrets=select(request.secrets))
 
 
 def _filter_overrides(overrides: AppOverrides, include: Callable[[str], bool]) -> AppOverrides:

@@ -32,14 +32,13 @@ from iarnet.models.base import AppName
 from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
 from iarnet.models.workflow_io import ChangeRequest, RestartRequest
-from iarnet.planning.retry_request import build_retry_request
+from iarnet.planning.retry_request import INVALID_INPUT_CODES, build_retry_request, trim_request_for_retry
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
 _CHANGE_ERRORS = error_responses(NotFound, ChangeInProgress, PrerequisiteMissing)
 _AUTOMATIC_CAUSES = ("heal", "recover", "migrate")
-_INVALID_INPUT_CODES = ("InvalidInput", "InvalidComponent")
 
 
 @router.post(
@@ -217,7 +216,7 @@ async def _find_request_to_retry(store: Store, app: str) -> ChangeRequest | None
     last = next(_retry_candidates(changes), changes[0])
     stored = await store.deployments.get_request(last.id)
     if stored and last.cause != "migrate":
-        return stored
+        return trim_request_for_retry(stored, last)
     # A migration specifies no revision, and a deployment may have no stored request.
     current = last.revision or await _last_running_revision(store, app)
     revision = None if last.cause in ("deploy", "retry") else current
@@ -230,7 +229,7 @@ def _retry_candidates(newest_first: Iterable[Deployment]) -> Iterator[Deployment
     for change in newest_first:
         automatic = change.cause in _AUTOMATIC_CAUSES
         repaired |= automatic and change.status == "succeeded"
-        invalid = change.cause == "retry" and change.failure and change.failure.code in _INVALID_INPUT_CODES
+        invalid = change.cause == "retry" and change.failure and change.failure.code in INVALID_INPUT_CODES
         if not (automatic and repaired) and not invalid:
             yield change
 

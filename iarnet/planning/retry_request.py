@@ -1,15 +1,35 @@
 """Construction of the request that retries an earlier change."""
 
+from iarnet.models.deployment import Deployment
 from iarnet.models.workflow_io import ChangeRequest
 
+INVALID_INPUT_CODES = ("InvalidInput", "InvalidComponent")
+_MAX_STORED_REQUEST_BYTES = 1_500_000
 
-def trim_request_for_retry(request: ChangeRequest) -> ChangeRequest:
-    """Return the part of a request that is stored for a later retry.
 
-    Overrides are kept only if the request targets an existing revision, which does not record them. Otherwise they
-    are saved with the application, unless they were rejected or the change was cancelled.
+def trim_oversized_request(request: ChangeRequest) -> ChangeRequest:
+    """Return the request to store with its deployment.
+
+    Overrides that no plan can hold are dropped, so that the deployment and its failure can still be recorded.
     """
-    return request if request.revision else request.model_copy(update={"settings": {}, "secrets": {}})
+    fits = len(request.model_dump_json().encode()) <= _MAX_STORED_REQUEST_BYTES
+    return request if fits else _without_overrides(request)
+
+
+def trim_request_for_retry(request: ChangeRequest, deployment: Deployment) -> ChangeRequest:
+    """Return the part of a deployment's request that a retry repeats.
+
+    Overrides are repeated if the request targets an existing revision, which does not record them, or if it was
+    valid but refused before it had a plan. Otherwise they are already stored with the application, or were invalid
+    or cancelled.
+    """
+    failure = deployment.failure
+    refused = failure and not deployment.revision and failure.code not in INVALID_INPUT_CODES
+    return request if request.revision or refused else _without_overrides(request)
+
+
+def _without_overrides(request: ChangeRequest) -> ChangeRequest:
+    return request.model_copy(update={"settings": {}, "secrets": {}})
 
 
 def build_retry_request(previous: ChangeRequest, retry: ChangeRequest) -> ChangeRequest:

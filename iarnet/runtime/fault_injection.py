@@ -25,10 +25,10 @@ FAULT_POINTS = MappingProxyType(
         "import_source.done": "commit recorded, activity not completed",
         "analyze_source.done": "analysis recorded, activity not completed",
         # Planning.
-        "secret.generated": "secret generated, revision not recorded",
-        "revision.saved": "revision recorded, plan not created",
+        "secret.generated": "secret generated, plan not created",
         "port.claimed": "host port claimed, plan not recorded",
-        "capacity.reserved": "capacity reserved, plan not recorded",
+        "capacity.reserved": "capacity reserved, revision not recorded",
+        "revision.saved": "revision recorded, plan not recorded",
         "prepare_change.done": "plan recorded, activity not completed",
         "ensure_watch.done": "health watch started, activity not completed",
         # Creating resources.

@@ -23,8 +23,15 @@ def test_node_limits(tmp_path: Path, repositories: Path, docker_url: str) -> Non
 
         error = expect_cli_error(node, "scale", "capped", "one=3", code="InsufficientCapacity", status=1)
         assert "cpu 0.75 requested, 0.6 free" in error["message"]
-        node.ok("retry", "capped", "--set", "one.replicas=2")
-        assert len(node.instances("capped")) == 2
+        assert node.api("GET", "/api/v1/apps/capped/settings").json()["values"] == {}
+
+        wanted = ("--set", "one.replicas=3", "--set", "one.env.A=1", "--set", "one.cpu=0.1")
+        expect_cli_error(
+            node, "deploy", "capped", *wanted, "--set", "one.memory=1Gi", code="InsufficientCapacity", status=1
+        )
+        node.ok("retry", "capped", "--set", "one.memory=16Mi")
+        assert len(node.instances("capped")) == 3
+        assert node.api("GET", "/api/v1/apps/capped/settings").json()["values"]["one.env.A"] == "1"
 
 
 def test_provider_limits(tmp_path: Path, repositories: Path, docker_url: str) -> None:

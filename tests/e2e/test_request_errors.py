@@ -134,7 +134,7 @@ def test_insufficient_capacity(running: NodeProcess, repositories: Path) -> None
     assert expect_deploy_failure(running, "huge", settings={"web.memory": "900Gi"})["code"] == "InsufficientCapacity"
 
     running.ok("retry", "huge", "--set", "web.memory=16Mi")
-    assert list(running.instances("huge")) == ["iarnet-huge-web-r2-0"]
+    assert list(running.instances("huge")) == ["iarnet-huge-web-r1-0"]
 
 
 def test_a_second_change_during_the_first(running: NodeProcess, repositories: Path) -> None:

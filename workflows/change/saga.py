@@ -33,7 +33,7 @@ from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentSt
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult, ImportRequest
-from iarnet.planning.retry_request import trim_request_for_retry
+from iarnet.planning.retry_request import trim_oversized_request
 from workflows.change.executor import PlanExecutor
 from workflows.change.progress import ProgressTracker
 from workflows.change.rollback_report import list_unreverted_effects
@@ -83,7 +83,7 @@ class ChangeSaga:
                 workflow_id=info.workflow_id,
                 run_id=info.run_id,
                 git=self._request.git,
-                request=trim_request_for_retry(self._request),
+                request=trim_oversized_request(self._request),
             ),
             **LOCAL_ACTIVITY_OPTIONS,
         )

@@ -539,3 +539,27 @@ async def test_rotated_secret_replaces_only_the_components_that_use_it(
 
     await harness.secrets.put("key", "first-value")
     assert sorted(deployed(await preview())) == ["mail", "web"], "the version is not derived from the value"
+
+
+async def test_missing_variable_stores_only_values_of_required_ones(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
+    await harness.import_and_analyze(repository(tmp_path / "repository", compose_DOT_yaml=needs))
+    for settings in ({"web.env.A": "1", "web.env.DEBUG": "1", "web.replicas": "100"}, {"web.env.A": ""}):
+        with pytest.raises(MissingVariable):
+            await harness.deploy(ChangeRequest(app="shop", settings=settings))
+        assert (await harness.store.apps.get("shop")).settings.values == {"web.env.A": "1"}
+
+
+@pytest.mark.parametrize("fields", [{"cause": "scale", "revision": 1}, {"cause": "deploy"}])
+async def test_refused_request_stores_nothing(
+    harness: PlanningHarness, tmp_path: Path, fields: dict[str, Any]
+) -> None:
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", resources="{memory: 16Gi}")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    with pytest.raises(InsufficientCapacity):
+        await harness.deploy(ChangeRequest(app="shop", settings={"web.replicas": "100"}, **fields))
+    assert (await harness.store.apps.get("shop")).settings == AppOverrides()
+    assert [revision.number for revision in await harness.store.revisions.list("shop")] == [1]
+    assert (await harness.deploy(ChangeRequest(app="shop"))).is_empty

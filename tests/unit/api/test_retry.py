@@ -9,7 +9,7 @@ from api.routes.changes import _default_rollback_revision, _find_request_to_retr
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.planning.retry_request import build_retry_request, trim_request_for_retry
+from iarnet.planning.retry_request import build_retry_request
 
 SCALE = {"cause": "scale", "revision": 2, "settings": {"web.replicas": "8"}}
 
@@ -80,17 +80,33 @@ async def test_skips_retry_with_invalid_override(shop: ApiContext) -> None:
 
 
 def test_scale_retry_keeps_replica_counts_unless_overridden() -> None:
-    before = trim_request_for_retry(request(**SCALE))
+    before = request(**SCALE)
     assert build_retry_request(before, request(cause="retry")).settings == {"web.replicas": "8"}
     assert build_retry_request(before, request(cause="retry", settings={"web.replicas": "3"})).settings == {
         "web.replicas": "3"
     }
-    assert (
-        build_retry_request(
-            trim_request_for_retry(request(settings={"web.typo": "1"})), request(cause="retry")
-        ).settings
-        == {}
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "reached", "repeated"),
+    [
+        ("failed", "InsufficientCapacity", 0, True),
+        ("failed", "InvalidInput", 0, False),
+        ("failed", "NotReady", 3, False),
+        ("cancelled", "", 0, False),
+    ],
+)
+async def test_retry_repeats_overrides_only_of_valid_refused_request(
+    shop: ApiContext, status: DeploymentStatus, code: str, reached: int, *, repeated: bool
+) -> None:
+    change = request(settings={"web.env.A": "1"}, secrets={"web.env.KEY": "key"})
+    begin = BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="last", request=change)
+    deployment = await shop.store.deployments.begin(begin)
+    failure = DeploymentFailure(code=code, message="no") if code else None
+    await shop.store.deployments.finish(
+        deployment.id, status, DeploymentProgress(app="shop", revision=reached), failure
     )
+    assert await _find_request_to_retry(shop.store, "shop") == (change if repeated else request())
 
 
 def test_skipped_components_stay_skipped_unless_overridden() -> None:
