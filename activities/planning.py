@@ -32,7 +32,7 @@ from iarnet.models.workflow_io import SelectProvidersRequest
 from iarnet.placement.capacity import allocatable_resources
 from iarnet.placement.scheduler import place_components
 from iarnet.planning.data_location import pin_demands_to_data
-from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure
+from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.planning.gateway_ports import GatewayPortsDiff, add_gateway_listener_operations
@@ -242,21 +242,23 @@ class PlanningActivities:
     def _place(
         self, avoid: Sequence[str], revision: Revision, snapshot: AppStateSnapshot, scope: set[str] | None
     ) -> Placement:
-        """Place the components. One that already runs on a reachable provider stays there."""
+        """Place all components on one provider, because traffic cannot cross providers.
+
+        If the application already runs on a reachable provider, it stays there and new components join it.
+        """
         current_provider = {
             i.component: i.provider_id
             for i in snapshot.actual
             if i.provider_id not in {*avoid, *snapshot.unreachable}
         }
+        if app_provider := next(reversed(current_provider.values()), None):
+            current_provider = {c.name: app_provider for c in revision.components} | current_provider
         requested = [c for c in revision.components if scope is None or c.name in scope]
         demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in requested}
         demands = pin_demands_to_data(demands, requested, snapshot.volumes, snapshot.active - {*avoid})
-        connected = connected_component_groups(
-            demands, [e for e in revision.edges if e.from_ in demands and e.to in demands]
-        )
         states = [s for s in self._candidate_providers(snapshot) if s.info.id not in avoid]
         return place_components(
-            [[demands[n] for n in sorted(group)] for group in connected],
+            [[demands[name] for name in sorted(demands)]] if demands else [],
             without_own_reservations(states, snapshot.actual, demands),
             app=revision.app,
         )

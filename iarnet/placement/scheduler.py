@@ -28,7 +28,7 @@ def place_components(
     policy: str = "fit",
     app: str = "APP",
 ) -> Placement:
-    """Choose a provider for each group of connected components.
+    """Choose a provider for each group of components.
 
     A group stays together because its components reach each other by name, and names resolve only within a provider's
     network. Groups are placed largest first, and each choice counts as reserved for the following ones.
@@ -75,7 +75,7 @@ def _place_group(
 def _placement_reason(group: Sequence[PlacementDemand], eligible: int, known: int) -> str:
     if pinned := next((d for d in group if d.pinned), None):
         return f"{pinned.component} stays on its provider: {pinned.pinned_because}"
-    together = f", with {len(group) - 1} connected component(s)" if len(group) > 1 else ""
+    together = f", with {len(group) - 1} other component(s)" if len(group) > 1 else ""
     return f"best of {eligible} eligible provider(s) ({known} known){together}"
 
 
@@ -97,6 +97,8 @@ def _capacity_error(
 
 def _capacity_hint(group: Sequence[PlacementDemand], states: Sequence[ProviderState], app: str) -> str:
     """Return the hint for a capacity error. `states` are the providers rejected for lack of resources."""
+    if len({demand.pinned for demand in group if demand.pinned}) > 1:
+        return f"An application must run on one provider. Run `iarnet stop {app}`, then deploy it again."
     advice = (
         f"Request less (`iarnet retry {app} --set {_smaller_override(group, states)}`), free" if states else "Free"
     )

@@ -48,20 +48,3 @@ def dependency_closure(roots: Sequence[str], names: Iterable[str], edges: Sequen
             found.add(name)
             stack += [edge.to for edge in edges if edge.from_ == name]
     return found
-
-
-def connected_component_groups(names: Iterable[str], edges: Sequence[Edge]) -> list[set[str]]:
-    """Partition the components into connected groups, ignoring the direction of edges."""
-    parent = {name: name for name in names}
-
-    def root(name: str) -> str:
-        while parent[name] != name:
-            name = parent[name]
-        return name
-
-    for edge in edges:
-        parent[root(edge.from_)] = root(edge.to)
-    found: dict[str, set[str]] = {}
-    for name in parent:
-        found.setdefault(root(name), set()).add(name)
-    return list(found.values())

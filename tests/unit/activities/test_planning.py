@@ -30,6 +30,7 @@ from iarnet.models.deployment import ComponentProgress, DeploymentProgress, Depl
 from iarnet.models.placement import Placement
 from iarnet.models.plan import ChangeCause, Plan
 from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
+from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Endpoint
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest, SelectProvidersRequest
@@ -563,3 +564,30 @@ async def test_refused_request_stores_nothing(
     assert (await harness.store.apps.get("shop")).settings == AppOverrides()
     assert [revision.number for revision in await harness.store.revisions.list("shop")] == [1]
     assert (await harness.deploy(ChangeRequest(app="shop"))).is_empty
+
+
+async def test_components_without_edges_share_a_provider(harness: PlanningHarness, tmp_path: Path) -> None:
+    """Each of the two components fits on either provider, but together they fit on neither."""
+    await harness.set_provider_status(one="active", two="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("a"), worker("b")))
+    most = str((await harness.providers["one"].capacity()).total.memory_bytes * 2 // 3)
+    with pytest.raises(InsufficientCapacity, match="host a, b"):
+        await harness.deploy(ChangeRequest(app="shop", settings={"a.memory": most, "b.memory": most}))
+
+
+@pytest.mark.parametrize("components", [(), ("new",)])
+async def test_new_component_joins_running_ones(
+    harness: PlanningHarness, tmp_path: Path, components: tuple[str, ...]
+) -> None:
+    await harness.set_provider_status(two="active")
+    source = application(tmp_path / "repository", worker("old"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    harness.providers["one"] = MemoryProvider(
+        "one", home=OWNER, total=Resources(cpu_millis=64_000, memory_bytes=2**25)
+    )
+    await harness.set_provider_status(one="active")  # the better fit
+    source.write("iarnet.yaml", render_manifest(worker("old"), worker("new"))).commit()
+    await harness.import_and_analyze(source)
+    plan = await harness.deploy(ChangeRequest(app="shop", components=components))
+    assert [(op.component, op.provider_id) for op in plan.operations] == [("new", "two")]

@@ -88,6 +88,14 @@ def test_group_fails_if_pinned_provider_is_too_small() -> None:
         place_components([[demand("db", pinned="q", pinned_because="its data is there"), demand("web")]], states)
 
 
+def test_group_pinned_to_two_providers_is_rejected() -> None:
+    with pytest.raises(InsufficientCapacity) as error:
+        place_components(
+            [[demand("a", pinned="p"), demand("b", pinned="q")]], [provider("p"), provider("q")], app="shop"
+        )
+    assert "`iarnet stop shop`" in error.value.hint
+
+
 def test_free_resources_count_foreign_usage_and_reservations_once() -> None:
     state = provider(
         "p",

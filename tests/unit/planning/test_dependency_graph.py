@@ -4,7 +4,7 @@ import pytest
 
 from iarnet.errors import DependencyCycle, InvalidInput
 from iarnet.models.edge import Edge
-from iarnet.planning.dependency_graph import connected_component_groups, dependency_closure, topological_order
+from iarnet.planning.dependency_graph import dependency_closure, topological_order
 
 EDGES = [Edge(from_="web", to="api"), Edge(from_="api", to="db")]
 
@@ -28,8 +28,3 @@ def test_unknown_component_error_lists_known_ones() -> None:
     with pytest.raises(InvalidInput) as error:
         dependency_closure(["ap"], ["web", "api"], EDGES)
     assert "api" in error.value.hint
-
-
-def test_groups_connected_components() -> None:
-    found = connected_component_groups(["web", "api", "db", "other"], EDGES)
-    assert sorted(sorted(g) for g in found) == [["api", "db", "web"], ["other"]]
