@@ -215,6 +215,7 @@ class PlanningActivities:
         return Plan(
             app=request.app,
             revision=revision.number,
+            commit=revision.commit,
             previous_revision=snapshot.previous.number if snapshot.previous else 0,
             cause=request.cause,
             operations=operations,

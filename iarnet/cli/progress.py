@@ -44,10 +44,17 @@ def follow_run(session: CliSession, run: dict[str, Any]) -> RunOutcome:
     if error := _outcome_error(outcome):
         if session.output.json:
             session.output.print_json(outcome.document())
+        elif commit := format_commit(outcome.progress):
+            session.output.print_note(f"{_title(run)}: deployment of commit {commit}: {outcome.progress['status']}")
         for leftover in outcome.progress.get("rollback_leftovers", ()):
             session.output.print_note(f"not rolled back: {leftover}", style="yellow")
         raise error
     return outcome
+
+
+def format_commit(progress: dict[str, Any]) -> str:
+    """Return the abbreviated commit of a deployment, or "" if it has none."""
+    return str(progress.get("commit", ""))[:12]
 
 
 def _render_until_done(session: CliSession, run: dict[str, Any]) -> RunOutcome:

@@ -55,12 +55,14 @@ DeploymentStatus = Literal["running", "succeeded", "failed", "rolled-back", "can
 class DeploymentProgress(Value):
     """Progress of a deployment, returned by the `progress` query and shown in the Temporal web UI.
 
-    `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled.
+    `rollback_leftovers` lists what remains of a deployment that was rolled back, failed or was cancelled. `commit` is
+    the Git commit being deployed, once it is known.
     """
 
     app: AppName
     deployment_id: str = ""
     revision: int = 0
+    commit: str = ""
     status: DeploymentStatus = "running"
     step: str = ""
     components: tuple[ComponentProgress, ...] = ()

@@ -70,11 +70,12 @@ class Plan(Value):
     """The operations of a change, as printed by `iarnet plan`.
 
     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
-    `batches` lists operations that run in a single activity.
+    `batches` lists operations that run in a single activity. `commit` is the revision's Git commit.
     """
 
     app: AppName
     revision: int
+    commit: str = ""
     previous_revision: int = 0
     cause: ChangeCause
     operations: tuple[Operation, ...] = ()

@@ -42,10 +42,14 @@ class ProgressTracker:
         """Record the ID of the deployment."""
         self._update(deployment_id=deployment_id)
 
+    def set_commit(self, commit: str) -> None:
+        """Record the Git commit being deployed."""
+        self._update(commit=commit)
+
     def set_plan(self, plan: Plan) -> None:
         """Reset the component rows from a new plan."""
         self._phases = ComponentProgressTable(plan.operations, plan.kept)
-        self._update(revision=plan.revision, components=self._phases.rows)
+        self._update(revision=plan.revision, commit=plan.commit, components=self._phases.rows)
 
     def record_phase(self, operation: Operation, phase: ComponentPhase) -> None:
         """Update a component's row when one of its operations enters `phase`."""

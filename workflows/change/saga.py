@@ -94,6 +94,7 @@ class ChangeSaga:
     async def _apply(self, deployment: Deployment) -> None:
         if self._kind == "deploy" and self._request.revision is None:
             self._commit = await self._import_and_analyze(deployment)
+            self.tracker.set_commit(self._commit)
         while (failure := await self._plan_and_execute(deployment)) is not None:
             await self._remove_failed(deployment)
             self._request = self._request.model_copy(update={"observed": self._request.observed | failure.observed})

@@ -20,7 +20,7 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
 from iarnet.cli.overrides import parse_overrides
-from iarnet.cli.progress import follow_run
+from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.errors import InvalidInput
@@ -280,12 +280,15 @@ def _print_deployments(session: CliSession, app: str) -> None:
             d["cause"],
             colorize_status(d["status"]),
             f"r{d['revision']}",
+            format_commit(d["progress"] or {}),
             d["started_at"],
             (d["failure"] or {}).get("message", ""),
         )
         for d in found["deployments"]
     ]
-    return session.output.print_table(("deployment", "cause", "status", "revision", "started", "error"), rows)
+    return session.output.print_table(
+        ("deployment", "cause", "status", "revision", "commit", "started", "error"), rows
+    )
 
 
 def _log_command(app: str, failure: dict[str, Any]) -> str:

@@ -26,7 +26,7 @@ from iarnet.cli.arguments import (
 )
 from iarnet.cli.commands.apps import start_import
 from iarnet.cli.overrides import parse_overrides
-from iarnet.cli.progress import follow_run
+from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.errors import IarnetError, InvalidInput
@@ -213,7 +213,8 @@ def _report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any
         return session.output.print_json(outcome.document())
     result = outcome.result or {}
     duration = f" in {result['duration_s']:.1f} s" if result.get("duration_s") else ""
-    session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}", style="green")
+    commit = f" (commit {short})" if (short := format_commit(outcome.progress)) else ""
+    session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}{commit}", style="green")
     for component, address in result.get("addresses", {}).items():
         session.output.print_text(f"  {component}  {address}")
     for note in result.get("notes", ()):
