@@ -91,6 +91,11 @@ async def state(watch: WorkflowHandle[Any, Any]) -> ProviderWatchState:
     return found
 
 
+async def list_signals(watch: WorkflowHandle[Any, Any]) -> list[str]:
+    names = [e.workflow_execution_signaled_event_attributes.signal_name async for e in watch.fetch_history_events()]
+    return [name for name in names if name]
+
+
 async def end(watch: WorkflowHandle[Any, Any]) -> None:
     assert (await watch.describe()).status == WorkflowExecutionStatus.RUNNING
     await watch.signal("end")
@@ -120,10 +125,12 @@ async def test_node_restart_does_not_signal_unchanged_watch(client: Client) -> N
     async with run_workers(client, node):
         watch = await attach_provider(client, "here")
         await until(lambda: len(node.followed) == 1)
-        before = (await watch.describe()).history_length
+        # The first attachment may have signaled too. A query waits until the workflow has processed that signal.
+        await state(watch)
+        before = await list_signals(watch)
         await attach_provider(client, "here")
-        assert (await watch.describe()).history_length == before
         await end(watch)
+        assert await list_signals(watch) == [*before, "end"]
 
 
 async def test_moves_to_new_home_node_with_cursor_and_status(client: Client) -> None:
