@@ -9,12 +9,14 @@ from fastapi.routing import APIRoute
 from starlette.middleware import Middleware
 
 from api import errors
+from api.access import Authenticator, create_authenticator
 from api.context import ApiContext
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.request_log import RequestLogMiddleware
 from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
+from api.permissions import deny_if_undeclared, list_public_paths
 from api.routes import (
     app_analysis,
     apps,
@@ -80,6 +82,7 @@ def _create_compat_alias(router: APIRouter) -> APIRouter:
             summary=route.summary,
             status_code=route.status_code,
             responses=route.responses,
+            dependencies=route.dependencies,
         )
     return alias
 
@@ -92,32 +95,42 @@ ROUTERS = (
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router),
     *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
+    swagger_ui.router,
 )
 
 
-def create_app(context: ApiContext) -> FastAPI:
-    """Create the FastAPI application with all routes, middleware and error handlers."""
+def create_app(context: ApiContext, authenticate: Authenticator | None = None) -> FastAPI:
+    """Create the FastAPI application with all routes, middleware and error handlers.
+
+    Args:
+        context: Dependencies of the routes.
+        authenticate: Identifies the callers. By default, only the node's token is accepted.
+    """
+    routes = [deny_if_undeclared(route) for router in ROUTERS for route in router.routes]
     app = FastAPI(
         title="IARNet",
         description=DESCRIPTION,
         version="1",
         openapi_tags=TAGS,
-        docs_url=None,
-        redoc_url=None,
+        openapi_url=None,
         redirect_slashes=False,
         middleware=[
             Middleware(RequestLogMiddleware),
-            Middleware(AuthMiddleware, token=context.token, allowed_hosts=context.allowed_hosts),
+            Middleware(
+                AuthMiddleware,
+                token=context.token,
+                authenticate=authenticate or create_authenticator(context.token),
+                public_paths=list_public_paths(routes),
+                allowed_hosts=context.allowed_hosts,
+            ),
             Middleware(BodyLimitMiddleware),
         ],
     )
     app.state.context = context
     app.state.write_lock = asyncio.Lock()
     errors.install_error_handlers(app)
-    swagger_ui.install_swagger_ui(app)
-    for router in ROUTERS:
-        # `include_router` would rebuild every route, which takes longer than the rest of startup.
-        app.router.routes.extend(router.routes)
+    # `include_router` would rebuild every route, which takes longer than the rest of startup.
+    app.router.routes.extend(routes)
     app.openapi = lambda: _build_openapi(app)  # type: ignore[method-assign]
     return app
 
@@ -136,6 +149,7 @@ def _build_openapi(app: FastAPI) -> dict[str, Any]:
         parts["schemas"] |= {"ProblemDetails": errors.ProblemDetails.model_json_schema()}
         parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
         schema["security"] = [{"token": []}]
-        schema["paths"]["/api/health"]["get"]["security"] = []
+        for path in list_public_paths(app.routes):
+            schema["paths"][path]["get"]["security"] = []
         app.openapi_schema = tighten_openapi_schema(schema)
     return app.openapi_schema

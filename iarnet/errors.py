@@ -147,7 +147,7 @@ class Unauthorized(IarnetError):
 
 
 class Forbidden(IarnetError):
-    """The request's Host or Origin header is not allowed."""
+    """The principal lacks a permission, or the request's Host or Origin header is not allowed."""
 
     status = 403
 

@@ -15,37 +15,46 @@ from starlette.datastructures import MutableHeaders
 from starlette.requests import HTTPConnection
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from api.access import Authenticator, compare_tokens
 from api.errors import problem_response
 from api.middleware.login_page import login_page_response
 from iarnet.errors import Forbidden, IarnetError, Unauthorized
+from iarnet.models.access import ANONYMOUS, Principal
 
-_HEALTH_PATH = "/api/health"
+_DOCS_READER = Principal(name="docs-reader", actions=frozenset({"docs.read"}))
 DOCS_COOKIE = "iarnet_docs"
 DEFAULT_PORTS = {"http": "80", "https": "443"}
 
 
 @dataclass(frozen=True)
 class AuthMiddleware:
-    """ASGI middleware that rejects foreign hosts and origins with 403, and invalid tokens with 401."""
+    """ASGI middleware that identifies the principal of each request and stores it as the scope's `user`.
+
+    Foreign hosts and origins are rejected with 403, and invalid tokens with 401.
+    """
 
     app: ASGIApp
     token: str = field(repr=False)
+    authenticate: Authenticator
+    public_paths: frozenset[str]
     allowed_hosts: tuple[str, ...] = ()
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Authenticate an HTTP or WebSocket request, then pass it on."""
-        if scope["type"] not in ("http", "websocket") or scope["path"] == _HEALTH_PATH:
+        if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
         request = HTTPConnection(scope)
-        error = self._authenticate(request)
-        if error is None:
+        outcome = ANONYMOUS if scope["path"] in self.public_paths else self._check_request(request)
+        if isinstance(outcome, Principal):
+            scope["user"] = outcome
             return await self.app(scope, receive, self._with_docs_cookie(request, send))
+        error = outcome
         if scope["type"] == "websocket":
             return await send({"type": "websocket.close", "code": 1008, "reason": error.code})
         page = login_page_response(request) if isinstance(error, Unauthorized) else None
         return await (page or problem_response(error))(scope, receive, send)
 
-    def _authenticate(self, request: HTTPConnection) -> IarnetError | None:
+    def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
         host = request.headers.get("host", "")
         if not self._is_allowed_host(host):
             hint = "Use the address that `iarnet up` prints, or add the hostname to `allowed_hosts`."
@@ -54,27 +63,27 @@ class AuthMiddleware:
         if origin is not None and not _is_same_origin(origin, host):
             hint = "Browsers may call the API only from the node's own origin."
             return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
-        if not self._has_valid_token(request):
+        principal = self._identify_principal(request)
+        if principal is None:
             hint = "Send `Authorization: Bearer TOKEN`. The token is in the file `token` in the data directory."
             return Unauthorized("Missing or invalid token.", where="Authorization", hint=hint)
-        return None
+        return principal
 
     def _is_allowed_host(self, host: str) -> bool:
         name = _hostname(host)
         allowed = {host.lower() for host in self.allowed_hosts if host}
         return name == "localhost" or name in allowed or _is_loopback(name)
 
-    def _has_valid_token(self, request: HTTPConnection) -> bool:
+    def _identify_principal(self, request: HTTPConnection) -> Principal | None:
         scheme, _, presented = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "bearer" and _tokens_match(presented.strip(), self.token):
-            return True
+        if scheme.lower() == "bearer" and (principal := self.authenticate(presented.strip())):
+            return principal
         if request.scope.get("method") != "GET":
-            return False
-        if _tokens_match(request.query_params.get("token", ""), self.token):
-            return True
-        return _is_documentation(request.url.path) and _tokens_match(
-            request.cookies.get(DOCS_COOKIE, ""), self._docs_key()
-        )
+            return None
+        if principal := self.authenticate(request.query_params.get("token", "")):
+            return principal
+        has_cookie = compare_tokens(request.cookies.get(DOCS_COOKIE, ""), self._docs_key())
+        return _DOCS_READER if has_cookie and _is_documentation(request.url.path) else None
 
     def _docs_key(self) -> str:
         return hmac.new(self.token.encode(), b"documentation", sha256).hexdigest()
@@ -84,7 +93,7 @@ class AuthMiddleware:
             return send
 
         async def with_cookie(message: Message) -> None:
-            if message["type"] == "http.response.start":
+            if message["type"] == "http.response.start" and message["status"] == 200:
                 cookie = f"{DOCS_COOKIE}={self._docs_key()}; Path=/; HttpOnly; SameSite=Strict"
                 MutableHeaders(scope=message).append("set-cookie", cookie)
             await send(message)
@@ -94,11 +103,6 @@ class AuthMiddleware:
 
 def _is_documentation(path: str) -> bool:
     return path in ("/", "/docs", "/openapi.json") or path.startswith("/docs/")
-
-
-def _tokens_match(presented: str, expected: str) -> bool:
-    """Compare in constant time. An empty expected token never matches."""
-    return bool(expected) and hmac.compare_digest(presented.encode("utf-8", "replace"), expected.encode())
 
 
 def _is_same_origin(origin: str, host: str) -> bool:

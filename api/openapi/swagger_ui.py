@@ -6,9 +6,11 @@ Opening it with `?token=` pre-authorizes requests and removes the token from the
 from importlib.resources import files
 
 import fastapi_offline
-from fastapi import FastAPI
-from fastapi.responses import HTMLResponse, RedirectResponse, Response
+from fastapi import APIRouter, Request
+from fastapi.responses import HTMLResponse, JSONResponse, RedirectResponse, Response
 from starlette.staticfiles import StaticFiles
+
+from api.permissions import require
 
 _PAGE = """<!doctype html>
 <html lang="en">
@@ -38,23 +40,30 @@ _CONTENT_SECURITY_POLICY = (
     "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
 )
 
-
-def install_swagger_ui(app: FastAPI) -> None:
-    """Add the documentation routes to `app`."""
-    app.add_api_route("/", _redirect_to_docs, include_in_schema=False)
-    app.add_api_route("/docs", _page, include_in_schema=False)
-    app.add_api_route("/docs/start.js", _script, include_in_schema=False)
-    directory = files(fastapi_offline) / "static"
-    app.mount("/docs/files", StaticFiles(directory=str(directory)), name="docs")
+router = APIRouter(include_in_schema=False, dependencies=[require("docs.read", "node")])
+_FILES = StaticFiles(directory=str(files(fastapi_offline) / "static"))
 
 
+@router.get("/")
 async def _redirect_to_docs() -> RedirectResponse:
     return RedirectResponse("/docs")
 
 
-async def _page() -> HTMLResponse:
+@router.get("/docs")
+async def _get_page() -> HTMLResponse:
     return HTMLResponse(_PAGE, headers={"Content-Security-Policy": _CONTENT_SECURITY_POLICY})
 
 
-async def _script() -> Response:
+@router.get("/docs/start.js")
+async def _get_script() -> Response:
     return Response(_SCRIPT, media_type="text/javascript")
+
+
+@router.get("/docs/files/{name}")
+async def _get_file(name: str, request: Request) -> Response:
+    return await _FILES.get_response(name, request.scope)
+
+
+@router.get("/openapi.json")
+async def _get_schema(request: Request) -> JSONResponse:
+    return JSONResponse(request.app.openapi())

@@ -5,6 +5,7 @@ from fastapi.responses import JSONResponse
 
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
+from api.permissions import require
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import ImportBody, build_git_source
@@ -25,6 +26,7 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
     summary="Import the latest commit",
     status_code=202,
     responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def import_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ImportBody = ImportBody()
@@ -49,6 +51,7 @@ async def import_app(
     summary="Analyze the imported commit",
     status_code=202,
     responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
     """Start detecting the components of the most recently imported commit."""
@@ -67,6 +70,7 @@ async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, re
     summary="Get the analysis",
     response_model=AnalysisDocument,
     responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
 )
 async def get_analysis(app: AppName, context: ContextDep) -> JSONResponse:
     """Return the detected components and edges, with the evidence for each fact."""

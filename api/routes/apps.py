@@ -3,8 +3,10 @@
 from fastapi import APIRouter, Response
 from pydantic import ConfigDict
 
+from api.access import authorize
 from api.deps import ContextDep, StarterDep
 from api.errors import error_responses
+from api.permissions import PrincipalDep, require
 from api.runs.starter import RUN_EXAMPLE, RunAccepted, WorkflowStarter
 from api.schemas.requests import CreateAppBody, build_git_source, derive_name
 from api.validation.reference_checks import check_credential_exists
@@ -17,6 +19,7 @@ from iarnet.errors import (
     NotFound,
     PrerequisiteMissing,
 )
+from iarnet.models.access import Resource
 from iarnet.models.app import App
 from iarnet.models.base import AppName, Value
 from iarnet.models.source import GitSource
@@ -47,7 +50,13 @@ class ComponentList(Value):
     components: tuple[ComponentView, ...]
 
 
-@router.get("", operation_id="listApps", summary="List applications", responses=error_responses())
+@router.get(
+    "",
+    operation_id="listApps",
+    summary="List applications",
+    responses=error_responses(),
+    dependencies=[require("app.read", "app")],
+)
 async def list_apps(context: ContextDep) -> AppList:
     """Return all applications with their recent traffic."""
     traffic = await fetch_component_traffic(context.gateway)
@@ -60,6 +69,7 @@ async def list_apps(context: ContextDep) -> AppList:
     summary="Create an application",
     status_code=202,
     responses=error_responses(InvalidUrl, NotFound, AlreadyExists, PrerequisiteMissing),
+    dependencies=[require("app.create", "app")],
 )
 async def create_app(
     body: CreateAppBody, context: ContextDep, starter: StarterDep, response: Response
@@ -74,7 +84,13 @@ async def create_app(
     return AppAccepted(app=app.name, **run.model_dump())
 
 
-@router.get("/{app}", operation_id="getApp", summary="Get an application", responses=error_responses(NotFound))
+@router.get(
+    "/{app}",
+    operation_id="getApp",
+    summary="Get an application",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
+)
 async def get_app(app: AppName, context: ContextDep) -> AppView:
     """Return an application's status, components, addresses and latest deployment."""
     return await load_app_view_with_traffic(context, app)
@@ -86,11 +102,19 @@ async def get_app(app: AppName, context: ContextDep) -> AppView:
     summary="Delete an application",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("app.delete", "app")],
 )
 async def delete_app(
-    app: AppName, context: ContextDep, starter: StarterDep, response: Response, keep_data: bool = True
+    app: AppName,
+    context: ContextDep,
+    starter: StarterDep,
+    principal: PrincipalDep,
+    response: Response,
+    keep_data: bool = True,
 ) -> RunAccepted:
     """Start deleting an application. With `keep_data=false`, delete its volumes too."""
+    if not keep_data:
+        authorize(principal, "volume.delete", Resource(kind="app", name=app))
     run = await start_app_deletion(context.store, starter, app, keep_data)
     response.headers["Location"] = run.follow
     return run
@@ -101,6 +125,7 @@ async def delete_app(
     operation_id="listComponents",
     summary="List components",
     responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
 )
 async def list_components(app: AppName, context: ContextDep) -> ComponentList:
     """Return an application's components and their instances."""

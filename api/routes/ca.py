@@ -5,6 +5,7 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from iarnet.errors import PrerequisiteMissing
 from iarnet.models.base import Value
 
@@ -22,6 +23,7 @@ class CaCertificateView(Value):
     operation_id="getAuthority",
     summary="Get the internal CA certificate",
     responses=error_responses(PrerequisiteMissing),
+    dependencies=[require("node.read", "node")],
 )
 async def get_ca_certificate(context: ContextDep) -> CaCertificateView:
     """Return the internal CA's certificate. The CA is created on first use."""

@@ -6,6 +6,7 @@ from fastapi import APIRouter, Response
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
+from api.permissions import require
 from api.runs.starter import RunAccepted
 from api.schemas.requests import (
     ChangeBody,
@@ -48,6 +49,7 @@ _AUTOMATIC_CAUSES = ("heal", "recover", "migrate")
     responses=error_responses(
         NotFound, NothingToRun, MissingVariable, InsufficientCapacity, VolumeUnavailable, PrerequisiteMissing
     ),
+    dependencies=[require("app.deploy", "app")],
 )
 async def plan_app(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: ChangeBody = ChangeBody()
@@ -61,7 +63,14 @@ async def plan_app(
     return found
 
 
-@router.post("/deploy", operation_id="deployApp", summary="Deploy", status_code=202, responses=_CHANGE_ERRORS)
+@router.post(
+    "/deploy",
+    operation_id="deployApp",
+    summary="Deploy",
+    status_code=202,
+    responses=_CHANGE_ERRORS,
+    dependencies=[require("app.deploy", "app")],
+)
 async def deploy_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ChangeBody = ChangeBody()
 ) -> RunAccepted:
@@ -74,7 +83,12 @@ async def deploy_app(
 
 
 @router.post(
-    "/stop", operation_id="stopApp", summary="Stop an application", status_code=202, responses=_CHANGE_ERRORS
+    "/stop",
+    operation_id="stopApp",
+    summary="Stop an application",
+    status_code=202,
+    responses=_CHANGE_ERRORS,
+    dependencies=[require("app.operate", "app")],
 )
 async def stop_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
     """Start removing the application's instances. Volumes are kept."""
@@ -90,6 +104,7 @@ async def stop_app(app: AppName, context: ContextDep, starter: StarterDep, respo
     summary="Start a stopped application",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.operate", "app")],
 )
 async def start_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
     """Start deploying the revision that ran last."""
@@ -106,6 +121,7 @@ async def start_app(app: AppName, context: ContextDep, starter: StarterDep, resp
     summary="Retry the last deployment",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def retry_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RetryBody = RetryBody()
@@ -131,6 +147,7 @@ async def retry_app(
     summary="Roll back to an earlier revision",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def roll_back_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RollbackBody = RollbackBody()
@@ -151,6 +168,7 @@ async def roll_back_app(
     summary="Scale components",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.operate", "app")],
 )
 async def scale_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ScaleBody
@@ -171,6 +189,7 @@ async def scale_app(
     summary="Restart instances in place",
     status_code=202,
     responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.operate", "app")],
 )
 async def restart_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RestartBody = RestartBody()
@@ -191,6 +210,7 @@ async def restart_app(
     summary="Cancel the running deployment",
     status_code=202,
     responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
+    dependencies=[require("app.operate", "app")],
 )
 async def cancel_change(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
     """Cancel the change in progress and roll back its effects."""

@@ -4,6 +4,7 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import PlainText
 from iarnet.errors import NotFound
 from iarnet.models.app import Revision
@@ -40,7 +41,12 @@ class RevisionList(Value):
     revisions: list[RevisionView]
 
 
-@router.get("/apps/{app}/deployments", operation_id="listDeployments", summary="List deployments")
+@router.get(
+    "/apps/{app}/deployments",
+    operation_id="listDeployments",
+    summary="List deployments",
+    dependencies=[require("app.read", "app")],
+)
 async def list_deployments(
     app: AppName, context: ContextDep, limit: int = Query(50, ge=1, le=1000)
 ) -> DeploymentList:
@@ -51,13 +57,23 @@ async def list_deployments(
     return DeploymentList(deployments=found)
 
 
-@router.get("/deployments/{deployment_id}", operation_id="getDeployment", summary="Get a deployment")
+@router.get(
+    "/deployments/{deployment_id}",
+    operation_id="getDeployment",
+    summary="Get a deployment",
+    dependencies=[require("app.read", "deployment")],
+)
 async def get_deployment(deployment_id: PlainText, context: ContextDep) -> Deployment:
     """Return a deployment's status, progress and failure."""
     return await context.store.deployments.get(deployment_id)
 
 
-@router.get("/deployments/{deployment_id}/plan", operation_id="getDeploymentPlan", summary="Get a deployment's plan")
+@router.get(
+    "/deployments/{deployment_id}/plan",
+    operation_id="getDeploymentPlan",
+    summary="Get a deployment's plan",
+    dependencies=[require("app.read", "deployment")],
+)
 async def get_deployment_plan(deployment_id: PlainText, context: ContextDep) -> Plan:
     """Return the plan that a deployment executed."""
     await context.store.deployments.get(deployment_id)
@@ -68,14 +84,24 @@ async def get_deployment_plan(deployment_id: PlainText, context: ContextDep) -> 
     return plan
 
 
-@router.get("/apps/{app}/instances", operation_id="listInstances", summary="List instances")
+@router.get(
+    "/apps/{app}/instances",
+    operation_id="listInstances",
+    summary="List instances",
+    dependencies=[require("app.read", "app")],
+)
 async def list_instances(app: AppName, context: ContextDep) -> InstanceList:
     """Return an application's instances."""
     await context.store.apps.get(app)
     return InstanceList(instances=await context.store.instances.list(app=app))
 
 
-@router.get("/apps/{app}/revisions", operation_id="listRevisions", summary="List revisions")
+@router.get(
+    "/apps/{app}/revisions",
+    operation_id="listRevisions",
+    summary="List revisions",
+    dependencies=[require("app.read", "app")],
+)
 async def list_revisions(app: AppName, context: ContextDep) -> RevisionList:
     """Return an application's revisions, newest first."""
     state = await context.store.apps.get(app)

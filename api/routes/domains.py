@@ -9,6 +9,7 @@ from activities.certificates import ensure_certificate_watch
 from api.context import ApiContext
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
+from api.permissions import require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -39,6 +40,7 @@ class DomainList(Value):
     operation_id="listDomains",
     summary="List domains",
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
+    dependencies=[require("traffic.read", "domain")],
 )
 async def list_domains(context: ContextDep, app: AppFilterQuery = None) -> DomainList:
     """Return the domains with their state and certificate details."""
@@ -55,6 +57,7 @@ async def list_domains(context: ContextDep, app: AppFilterQuery = None) -> Domai
     summary="Add a domain",
     status_code=201,
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent, InvalidCertificate),
+    dependencies=[require("traffic.write", "domain")],
 )
 async def add_domain(body: CreateDomainBody, context: ContextDep, write_lock: WriteLockDep) -> DomainView:
     """Serve a component under a domain.
@@ -75,6 +78,7 @@ async def add_domain(body: CreateDomainBody, context: ContextDep, write_lock: Wr
     operation_id="changeDomain",
     summary="Update a domain",
     responses=error_responses(*GATEWAY_WRITE_ERRORS, InvalidComponent, InvalidCertificate),
+    dependencies=[require("traffic.write", "domain")],
 )
 async def update_domain(
     host: DomainPathParam, body: DomainBody, context: ContextDep, write_lock: WriteLockDep
@@ -96,6 +100,7 @@ async def update_domain(
     summary="Remove a domain",
     status_code=204,
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
+    dependencies=[require("traffic.write", "domain")],
 )
 async def remove_domain(host: DomainPathParam, context: ContextDep, write_lock: WriteLockDep) -> None:
     """Stop serving a domain and delete its certificate."""

@@ -9,6 +9,7 @@ from fastapi import APIRouter, Query
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
+from api.permissions import require
 from api.routes.gateway_updates import (
     GATEWAY_WRITE_ERRORS,
     AppFilterQuery,
@@ -46,6 +47,7 @@ class EndpointList(Value):
     operation_id="listEndpoints",
     summary="List endpoints",
     responses=error_responses(NotFound),
+    dependencies=[require("traffic.read", "endpoint")],
 )
 async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> EndpointList:
     """Return the gateway's endpoints with their health and load."""
@@ -62,6 +64,7 @@ async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> End
     summary="Add an external endpoint",
     status_code=201,
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent),
+    dependencies=[require("traffic.write", "endpoint")],
 )
 async def add_endpoint(body: CreateEndpointBody, context: ContextDep, write_lock: WriteLockDep) -> EndpointView:
     """Add an external server to a component's load balancing.
@@ -87,6 +90,7 @@ async def add_endpoint(body: CreateEndpointBody, context: ContextDep, write_lock
     operation_id="changeEndpoint",
     summary="Update an endpoint",
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
+    dependencies=[require("traffic.write", "endpoint")],
 )
 async def update_endpoint(
     instance: PlainText, body: EndpointBody, context: ContextDep, write_lock: WriteLockDep
@@ -107,6 +111,7 @@ async def update_endpoint(
     summary="Remove an external endpoint",
     status_code=204,
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
+    dependencies=[require("traffic.write", "endpoint")],
 )
 async def remove_endpoint(
     instance: PlainText,

@@ -10,6 +10,7 @@ from fastapi.sse import ServerSentEvent
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import MAX_ID
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound
@@ -33,6 +34,7 @@ class EventList(Value):
     summary="List or follow events",
     response_model=EventList,
     responses=error_responses(NotFound) | sse_openapi_responses("event", json_model=EventList),
+    dependencies=[require("app.read", "app")],
 )
 async def list_events(
     app: AppName,

@@ -8,6 +8,7 @@ from pydantic import ValidationError
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.routes.logs import find_instances
 from api.schemas.requests import ExecBody, InteractiveExecBody
 from api.streaming.exec_websocket import close_websocket_with_error, relay_exec_session
@@ -26,6 +27,7 @@ router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["lo
     operation_id="execute",
     summary="Run a command in a component",
     responses=error_responses(NotFound, Conflict, ProviderUnavailable),
+    dependencies=[require("app.exec", "app")],
 )
 async def exec_command(app: AppName, component: ComponentName, body: ExecBody, context: ContextDep) -> ExecResult:
     """Run a command in one instance and return its output and exit code when it exits. Not idempotent.
@@ -36,7 +38,7 @@ async def exec_command(app: AppName, component: ComponentName, body: ExecBody, c
     return result.model_copy(update={"output": context.secrets.redact(result.output)})
 
 
-@router.websocket("/exec")
+@router.websocket("/exec", dependencies=[require("app.exec", "app")])
 async def exec_interactive(socket: WebSocket, app: AppName, component: ComponentName, context: ContextDep) -> None:
     """Run a command interactively. Output is not redacted, because it may be data such as a database dump."""
     await socket.accept()

@@ -7,6 +7,7 @@ from fastapi import APIRouter, Response
 from pydantic import Field
 
 from api.deps import ContextDep
+from api.permissions import PUBLIC
 from iarnet.models.base import Value
 
 router = APIRouter(tags=["node"])
@@ -26,6 +27,7 @@ class NodeHealth(Value):
     operation_id="getHealth",
     summary="Check node health",
     responses={503: {"model": NodeHealth, "description": "A dependency is unreachable."}},
+    dependencies=[PUBLIC],
 )
 async def get_health(context: ContextDep, response: Response) -> NodeHealth:
     """Check the store and Temporal. No token is required."""

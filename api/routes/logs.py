@@ -9,6 +9,7 @@ from pydantic import Field
 from api.context import ApiContext
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.streaming.sse import sse_openapi_responses, sse_response
 from api.views.apps import load_app_records
 from api.views.logs import MergedLog, collect_logs, failure_log_entries, follow_logs
@@ -42,6 +43,7 @@ class PlacementExplanation(Value):
     response_model=MergedLog,
     responses=error_responses(NotFound, ProviderUnavailable)
     | sse_openapi_responses("line", "problem", json_model=MergedLog),
+    dependencies=[require("logs.read", "app")],
 )
 async def get_logs(
     app: AppName,
@@ -65,6 +67,7 @@ async def get_logs(
     operation_id="getBuildLog",
     summary="Get a build log",
     responses=error_responses(NotFound),
+    dependencies=[require("logs.read", "app")],
 )
 async def get_build_log(app: AppName, component: ComponentName, context: ContextDep) -> BuildLogView:
     """Return the output of a component's current or last build."""
@@ -81,6 +84,7 @@ async def get_build_log(app: AppName, component: ComponentName, context: Context
     operation_id="getWhy",
     summary="Explain a placement",
     responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
 )
 async def explain_placement(app: AppName, component: ComponentName, context: ContextDep) -> PlacementExplanation:
     """Return a component's latest placement, with each provider's score or reason for rejection."""

@@ -7,6 +7,7 @@ from fastapi.responses import PlainTextResponse
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from iarnet.errors import GatewayError
 
 router = APIRouter(tags=["node"])
@@ -18,6 +19,7 @@ router = APIRouter(tags=["node"])
     summary="Get Prometheus metrics",
     response_class=PlainTextResponse,
     responses=error_responses(),
+    dependencies=[require("node.read", "node")],
 )
 async def get_metrics(context: ContextDep) -> PlainTextResponse:
     """Return request, error, latency, byte and connection metrics per component and user-defined route."""

@@ -6,6 +6,7 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from iarnet.models.base import Timestamp, Value
 
 router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_responses())
@@ -23,7 +24,7 @@ class NodeInfo(Value):
     time: Timestamp
 
 
-@router.get("", operation_id="getNode", summary="Get node information")
+@router.get("", operation_id="getNode", summary="Get node information", dependencies=[require("node.read", "node")])
 async def get_node(context: ContextDep) -> NodeInfo:
     """Return the node's identity, version and current time."""
     return NodeInfo(

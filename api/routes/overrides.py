@@ -4,6 +4,7 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import OverridesPatch
 from api.validation.reference_checks import check_secrets_exist
 from iarnet.analysis.overrides import validate_override_values
@@ -14,13 +15,15 @@ from iarnet.models.base import AppName
 router = APIRouter(prefix="/api/v1/apps/{app}/settings", tags=["settings"], responses=error_responses(NotFound))
 
 
-@router.get("", operation_id="getSettings", summary="Get overrides")
+@router.get("", operation_id="getSettings", summary="Get overrides", dependencies=[require("app.configure", "app")])
 async def get_overrides(app: AppName, context: ContextDep) -> AppOverrides:
     """Return an application's overrides. Secrets appear by name only."""
     return (await context.store.apps.get(app)).settings
 
 
-@router.patch("", operation_id="patchSettings", summary="Update overrides")
+@router.patch(
+    "", operation_id="patchSettings", summary="Update overrides", dependencies=[require("app.configure", "app")]
+)
 async def patch_overrides(app: AppName, patch: OverridesPatch, context: ContextDep) -> AppOverrides:
     """Merge overrides for the next deployment. Setting a key's value clears its secret, and vice versa."""
     old = (await context.store.apps.get(app)).settings

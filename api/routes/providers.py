@@ -5,6 +5,7 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
@@ -41,7 +42,13 @@ class CapacityView(Value):
     reserved: Resources
 
 
-@router.get("/providers", operation_id="listProviders", summary="List providers", responses=error_responses())
+@router.get(
+    "/providers",
+    operation_id="listProviders",
+    summary="List providers",
+    responses=error_responses(),
+    dependencies=[require("provider.read", "provider")],
+)
 async def list_providers(context: ContextDep) -> ProviderList:
     """Return all providers and registrations."""
     rows = context.store.providers
@@ -54,6 +61,7 @@ async def list_providers(context: ContextDep) -> ProviderList:
     summary="Add a provider",
     status_code=201,
     responses=error_responses(AlreadyExists, NotFound, ProviderRefused, ProviderUnavailable),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def add_provider(body: ProviderRegistration, context: ContextDep, response: Response) -> ProviderAdded:
     """Register a provider and connect to it."""
@@ -67,6 +75,7 @@ async def add_provider(body: ProviderRegistration, context: ContextDep, response
     operation_id="getProvider",
     summary="Get a provider",
     responses=error_responses(NotFound),
+    dependencies=[require("provider.read", "provider")],
 )
 async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderState:
     """Return a provider's last known state."""
@@ -83,6 +92,7 @@ async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderS
     summary="Remove a provider",
     status_code=204,
     responses=error_responses(NotFound, Conflict),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def remove_provider(provider_id: PlainText, context: ContextDep) -> None:
     """Disconnect a provider and delete its registration."""
@@ -94,6 +104,7 @@ async def remove_provider(provider_id: PlainText, context: ContextDep) -> None:
     operation_id="testProvider",
     summary="Test a provider",
     responses=error_responses(NotFound),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def test_provider(provider_id: PlainText, context: ContextDep) -> ProviderHealth:
     """Check a provider now and return its latency, or the reason why it is unreachable."""
@@ -107,7 +118,13 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
     return await provider.check_health()
 
 
-@router.get("/capacity", operation_id="getCapacity", summary="Get total capacity", responses=error_responses())
+@router.get(
+    "/capacity",
+    operation_id="getCapacity",
+    summary="Get total capacity",
+    responses=error_responses(),
+    dependencies=[require("provider.read", "provider")],
+)
 async def get_capacity(context: ContextDep) -> CapacityView:
     """Return the total, used, available and reserved capacity of all active providers."""
     states = [s for s in await context.store.providers.list_states() if s.status == "active"]

@@ -5,12 +5,15 @@ from collections.abc import Sequence
 
 from fastapi import APIRouter
 
+from api.access import authorize
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
+from api.permissions import PrincipalDep, require
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 from api.schemas.requests import PlainText, ReconcileBody
 from iarnet.errors import NotFound, PrerequisiteMissing, ProviderError
+from iarnet.models.access import Resource
 from iarnet.models.base import Value
 from iarnet.models.provider import ProviderState
 from iarnet.models.reconciliation import ProviderDriftReport, ReconcileRequest
@@ -30,6 +33,7 @@ class ReconciliationView(Value):
     operation_id="planReconciliation",
     summary="Plan a reconciliation",
     responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def plan_reconciliation(
     context: ContextDep, starter: StarterDep, runs: RunsDep, provider: PlainText = "", remove_volumes: bool = False
@@ -45,11 +49,18 @@ async def plan_reconciliation(
     operation_id="reconcile",
     summary="Reconcile providers",
     responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def reconcile_providers(
-    context: ContextDep, starter: StarterDep, runs: RunsDep, body: ReconcileBody = ReconcileBody()
+    context: ContextDep,
+    starter: StarterDep,
+    runs: RunsDep,
+    principal: PrincipalDep,
+    body: ReconcileBody = ReconcileBody(),
 ) -> ReconciliationView:
     """Repair drift and report the outcome of each action."""
+    if body.remove_volumes:
+        authorize(principal, "volume.delete", Resource(kind="app"))
     states = await _select_providers(context.store.providers, body.provider_id)
     return await _reconcile_all(
         ReconcileRequest(provider_id="", remove_volumes=body.remove_volumes), states, starter, runs

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.analysis import AnalysisDocument
 from api.schemas.requests import PlainText, SecretName, build_git_source
 from api.validation.reference_checks import check_credential_exists
@@ -49,6 +50,7 @@ class AnalysisBody(Value):
         *(InvalidUrl, InvalidComponent, NothingToRun, NotFound, PrerequisiteMissing),
         *(RepositoryNotFound, RefNotFound, AccessDenied, SourceTooLarge, SourceError),
     ),
+    dependencies=[require("analysis.run", "node")],
 )
 async def analyze_repository(body: AnalysisBody, context: ContextDep) -> JSONResponse:
     """Detect a repository's components and return the analysis directly. Nothing is stored."""

@@ -9,6 +9,7 @@ from fastapi.sse import ServerSentEvent
 
 from api.deps import RunsDep
 from api.errors import error_responses
+from api.permissions import require
 from api.runs.status import RunEnd
 from api.streaming.sse import sse_openapi_responses, sse_response
 from iarnet.errors import NotFound, PrerequisiteMissing
@@ -25,6 +26,7 @@ RunId = Annotated[str, Path(pattern=r"^[A-Za-z0-9-]{1,64}$")]
     operation_id="getRun",
     summary="Get a run's progress",
     responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("run.read", "run")],
 )
 async def get_run_progress(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep) -> DeploymentProgress:
     """Return a run's current progress or final status."""
@@ -37,6 +39,7 @@ async def get_run_progress(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep
     summary="Follow a run",
     response_class=StreamingResponse,
     responses=error_responses(NotFound, PrerequisiteMissing) | sse_openapi_responses("progress", "done"),
+    dependencies=[require("run.read", "run")],
 )
 async def follow_run(workflow_id: WorkflowId, run_id: RunId, runs: RunsDep) -> StreamingResponse:
     """Stream a run's progress as server-sent events.

@@ -5,6 +5,7 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import SecretBody, SecretName
 from api.views.secret_usage import find_outdated_apps, find_secret_references
 from iarnet.errors import Conflict, NotFound
@@ -26,7 +27,13 @@ class StoredSecret(Value):
     outdated_apps: list[str] = Field(examples=[["shop"]])
 
 
-@router.get("", operation_id="listSecrets", summary="List secrets", responses=error_responses())
+@router.get(
+    "",
+    operation_id="listSecrets",
+    summary="List secrets",
+    responses=error_responses(),
+    dependencies=[require("secret.list", "secret")],
+)
 async def list_secrets(context: ContextDep) -> SecretNames:
     """Return the names of all secrets."""
     return SecretNames(names=await context.secrets.names())
@@ -36,7 +43,8 @@ async def list_secrets(context: ContextDep) -> SecretNames:
     "/{name:path}",
     operation_id="putSecret",
     summary="Store a secret",
-    responses=error_responses(NotFound),  # a name with a line break matches no route
+    responses=error_responses(NotFound),
+    dependencies=[require("secret.write", "secret")],  # a name with a line break matches no route
 )
 async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) -> StoredSecret:
     """Create or overwrite a secret, and list the applications that need a deployment to get the new value."""
@@ -51,6 +59,7 @@ async def put_secret(name: SecretName, body: SecretBody, context: ContextDep) ->
     summary="Delete a secret",
     status_code=204,
     responses=error_responses(NotFound, Conflict),
+    dependencies=[require("secret.write", "secret")],
 )
 async def delete_secret(name: SecretName, context: ContextDep, force: bool = False) -> None:
     """Delete a secret; with `force`, even if it is in use."""

@@ -7,6 +7,7 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep, WriteLockDep
 from api.errors import error_responses
+from api.permissions import require
 from api.routes.gateway_updates import GATEWAY_WRITE_ERRORS, AppFilterQuery, apply_to_gateway, check_app_exists
 from api.schemas.requests import CreateRouteBody, PlainText, RouteBody
 from api.validation.routes import validate_route
@@ -36,7 +37,13 @@ class RouteList(Value):
     routes: list[RouteView]
 
 
-@router.get("/routes", operation_id="listRoutes", summary="List routes", responses=error_responses(NotFound))
+@router.get(
+    "/routes",
+    operation_id="listRoutes",
+    summary="List routes",
+    responses=error_responses(NotFound),
+    dependencies=[require("traffic.read", "route")],
+)
 async def list_routes(context: ContextDep, app: AppFilterQuery = None) -> RouteList:
     """Return the routes created by deployments (`derived`) and those added by users."""
     await check_app_exists(context.store, app)
@@ -60,6 +67,7 @@ async def list_routes(context: ContextDep, app: AppFilterQuery = None) -> RouteL
     summary="Add a route",
     status_code=201,
     responses=error_responses(*GATEWAY_WRITE_ERRORS, AlreadyExists, InvalidComponent),
+    dependencies=[require("traffic.write", "route")],
 )
 async def add_route(body: CreateRouteBody, context: ContextDep, write_lock: WriteLockDep) -> RouteView:
     """Add a route that sends a component's matching requests to weighted backends."""
@@ -80,6 +88,7 @@ async def add_route(body: CreateRouteBody, context: ContextDep, write_lock: Writ
     operation_id="changeRoute",
     summary="Replace a route",
     responses=error_responses(*GATEWAY_WRITE_ERRORS, InvalidComponent),
+    dependencies=[require("traffic.write", "route")],
 )
 async def replace_route(
     route_id: PlainText, body: RouteBody, context: ContextDep, write_lock: WriteLockDep
@@ -102,6 +111,7 @@ async def replace_route(
     summary="Remove a route",
     status_code=204,
     responses=error_responses(*GATEWAY_WRITE_ERRORS),
+    dependencies=[require("traffic.write", "route")],
 )
 async def remove_route(route_id: PlainText, context: ContextDep, write_lock: WriteLockDep) -> None:
     """Remove a user-defined route. Its requests go to the component again."""

@@ -5,6 +5,7 @@ from fastapi import APIRouter
 from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import PlainText
 from api.views.volumes import VolumeView, list_volume_views
 from iarnet.errors import ChangeInProgress, Conflict, NotFound, PrerequisiteMissing, ProviderError, VolumeUnavailable
@@ -21,7 +22,13 @@ class VolumeList(Value):
     volumes: list[VolumeView]
 
 
-@router.get("", operation_id="listVolumes", summary="List volumes", responses=error_responses())
+@router.get(
+    "",
+    operation_id="listVolumes",
+    summary="List volumes",
+    responses=error_responses(),
+    dependencies=[require("volume.read", "app")],
+)
 async def list_volumes(context: ContextDep, app: PlainText = "") -> VolumeList:
     """Return all volumes, or those of one application, including deleted applications."""
     return VolumeList(volumes=await list_volume_views(context, app))
@@ -33,6 +40,7 @@ async def list_volumes(context: ContextDep, app: PlainText = "") -> VolumeList:
     summary="Delete a volume",
     status_code=204,
     responses=error_responses(NotFound, Conflict, ChangeInProgress, ProviderError, PrerequisiteMissing),
+    dependencies=[require("volume.delete", "app")],
 )
 async def delete_volume(
     app: PlainText,

@@ -4,6 +4,7 @@ from fastapi import APIRouter
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas.requests import ReplayBody
 from iarnet.errors import NotFound, PrerequisiteMissing
 from iarnet.models.workflow_io import ReplayReport
@@ -16,6 +17,7 @@ router = APIRouter(prefix="/api/v1", tags=["runs"])
     operation_id="replayRun",
     summary="Replay a run",
     responses=error_responses(NotFound, PrerequisiteMissing),
+    dependencies=[require("run.replay", "run")],
 )
 async def replay_run(body: ReplayBody, context: ContextDep) -> ReplayReport:
     """Replay a run's history against the current code and report any difference."""

@@ -1,6 +1,5 @@
-"""The node's gRPC server: token authentication, rich error statuses, health checking and reflection."""
+"""The node's gRPC server: authorization, rich error statuses, health checking and reflection."""
 
-import hmac
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 
@@ -12,13 +11,23 @@ from grpc_health.v1.health_pb2 import HealthCheckResponse
 from grpc_reflection.v1alpha import reflection
 from grpc_status import rpc_status
 
+from api.access import Authenticator, authorize, create_undeclared_error
 from api.errors import to_iarnet_error
 from iarnet.errors import IarnetError, Unauthorized
+from iarnet.models.access import Action, Principal, Resource
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer, add_CodeAnalysisServiceServicer_to_server
 
 ANALYSIS_SERVICE = "CodeAnalysisService"
+_NODE = Resource(kind="node")
 # Like `/api/health`, the health check needs no token, because load balancers have none.
-_HEALTH_METHOD = f"/{health.SERVICE_NAME}/Check"
+PUBLIC_METHODS = frozenset({f"/{health.SERVICE_NAME}/Check"})
+REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
+    f"/{ANALYSIS_SERVICE}/AnalyzeCode": ("analysis.run", _NODE),
+    f"/{health.SERVICE_NAME}/List": ("node.read", _NODE),
+    f"/{health.SERVICE_NAME}/Watch": ("node.read", _NODE),
+    f"/{reflection.SERVICE_NAME}/ServerReflectionInfo": ("docs.read", _NODE),
+}
+"""The action and resource that each method requires. A method that is neither listed nor public is denied."""
 _HTTP_TO_GRPC_STATUS = {
     400: grpc.StatusCode.INVALID_ARGUMENT,
     401: grpc.StatusCode.UNAUTHENTICATED,
@@ -40,10 +49,10 @@ _MAX_DETAIL_CHARS = 1000
 _Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[grpc.RpcMethodHandler | None]]
 
 
-async def create_grpc_server(token: str, analysis: CodeAnalysisServiceServicer) -> grpc.aio.Server:
+async def create_grpc_server(authenticate: Authenticator, analysis: CodeAnalysisServiceServicer) -> grpc.aio.Server:
     """Create the gRPC server. The caller binds a port and starts it."""
     server = grpc.aio.server(
-        interceptors=[_AuthInterceptor(token)], options=_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS
+        interceptors=[_AuthInterceptor(authenticate)], options=_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS
     )
     add_CodeAnalysisServiceServicer_to_server(analysis, server)  # type: ignore[no-untyped-call]
     health_servicer = health.aio.HealthServicer()
@@ -63,28 +72,46 @@ async def abort_rpc_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator
 
 
 class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
-    def __init__(self, token: str) -> None:
-        self._token = token.encode()
+    def __init__(self, authenticate: Authenticator) -> None:
+        self._authenticate = authenticate
 
     async def intercept_service(
         self, continuation: _Continuation, handler_call_details: grpc.HandlerCallDetails
     ) -> grpc.RpcMethodHandler | None:
-        if handler_call_details.method == _HEALTH_METHOD or self._has_valid_token(
-            handler_call_details.invocation_metadata
-        ):
-            return await continuation(handler_call_details)
-        # A streaming handler can reject any kind of method without waiting for a request message.
-        return grpc.stream_stream_rpc_method_handler(_abort_unauthenticated)
+        method = handler_call_details.method
+        handler = await continuation(handler_call_details)
+        if method in PUBLIC_METHODS:
+            return handler
+        try:
+            principal = self._identify_principal(handler_call_details.invocation_metadata)
+            # Clients rely on UNIMPLEMENTED for unknown methods, for example to choose a reflection version.
+            if handler is not None:
+                _authorize_method(principal, method)
+        except IarnetError as error:
+            return _create_rejection(error)
+        return handler
 
-    def _has_valid_token(self, metadata: Sequence[tuple[str, str | bytes]]) -> bool:
+    def _identify_principal(self, metadata: Sequence[tuple[str, str | bytes]]) -> Principal:
         header = next((str(value) for key, value in metadata if key == "authorization"), "")
         scheme, _, token = header.partition(" ")
-        return scheme.lower() == "bearer" and bool(token) and hmac.compare_digest(token.encode(), self._token)
+        if scheme.lower() == "bearer" and (principal := self._authenticate(token)):
+            return principal
+        hint = "Send the metadata `authorization: Bearer TOKEN` with the file `token` from the data directory."
+        raise Unauthorized("Missing or invalid token.", where="authorization", hint=hint)
 
 
-async def _abort_unauthenticated(_: object, context: grpc.aio.ServicerContext) -> None:
-    hint = "Send the metadata `authorization: Bearer TOKEN`. The token is in the file `token` in the data directory."
-    await _abort(context, Unauthorized("Missing or invalid token.", where="authorization", hint=hint))
+def _authorize_method(principal: Principal, method: str) -> None:
+    if method not in REQUIRED_PERMISSIONS:
+        raise create_undeclared_error(method)
+    authorize(principal, *REQUIRED_PERMISSIONS[method])
+
+
+def _create_rejection(error: IarnetError) -> grpc.RpcMethodHandler:
+    async def reject(_: object, context: grpc.aio.ServicerContext) -> None:
+        await _abort(context, error)
+
+    # A streaming handler can reject any kind of method without waiting for a request message.
+    return grpc.stream_stream_rpc_method_handler(reject)
 
 
 async def _abort(context: grpc.aio.ServicerContext, error: IarnetError) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from api.access import create_authenticator
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.config.sections import SocketAddress, TlsSettings
 from iarnet.config.settings import Settings
@@ -69,7 +70,7 @@ def _import_server_factory(projects: ProjectPathResolver, token: str) -> Callabl
     from api.rpc.analysis import AnalysisServicer
     from api.rpc.server import create_grpc_server
 
-    return lambda: create_grpc_server(token, AnalysisServicer(projects, run_builtin_analysis))
+    return lambda: create_grpc_server(create_authenticator(token), AnalysisServicer(projects, run_builtin_analysis))
 
 
 async def _bind(server: "grpc.aio.Server", address: SocketAddress, key_pair: tuple[bytes, bytes] | None) -> int:

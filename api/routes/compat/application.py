@@ -7,6 +7,7 @@ from pydantic import Field
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
+from api.permissions import require
 from api.routes.app_analysis import load_latest_analysis
 from api.routes.apps import create_and_import_app, start_app_deletion
 from api.routes.logs import read_log_tail
@@ -39,7 +40,13 @@ class DeployComponentsBody(Value):
     components: tuple[ComponentName, ...] = Field(default=(), max_length=1000, examples=[["frontend", "backend"]])
 
 
-@router.get("", operation_id="compatApps", summary="List applications", responses=error_responses())
+@router.get(
+    "",
+    operation_id="compatApps",
+    summary="List applications",
+    responses=error_responses(),
+    dependencies=[require("app.read", "app")],
+)
 async def list_apps(context: ContextDep) -> compat.CompatAppList:
     """Return a summary of every application."""
     return compat.CompatAppList(applications=[compat.to_compat_app(v) for v in await load_app_views(context.store)])
@@ -51,6 +58,7 @@ async def list_apps(context: ContextDep) -> compat.CompatAppList:
     summary="Create an application",
     status_code=202,
     responses=error_responses(InvalidUrl, AlreadyExists, PrerequisiteMissing),
+    dependencies=[require("app.create", "app")],
 )
 async def create_app(
     body: compat.CompatAppBody, context: ContextDep, starter: StarterDep, response: Response
@@ -65,7 +73,13 @@ async def create_app(
     return compat.CompatAppCreated(**summary.model_dump(), **run.model_dump())
 
 
-@router.get("/{app}", operation_id="compatApp", summary="Get an application", responses=error_responses(NotFound))
+@router.get(
+    "/{app}",
+    operation_id="compatApp",
+    summary="Get an application",
+    responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
+)
 async def get_app(app: AppName, context: ContextDep) -> compat.CompatAppDetails:
     """Return an application's components, dependency graph and metrics."""
     return compat.to_compat_app_details(await load_app_view_with_traffic(context, app))
@@ -77,6 +91,7 @@ async def get_app(app: AppName, context: ContextDep) -> compat.CompatAppDetails:
     summary="Delete an application",
     status_code=202,
     responses=error_responses(NotFound, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("app.delete", "app"), require("volume.delete", "app")],
 )
 async def delete_app(app: AppName, context: ContextDep, starter: StarterDep) -> RunAccepted:
     """Start deleting an application and its volumes."""
@@ -88,6 +103,7 @@ async def delete_app(app: AppName, context: ContextDep, starter: StarterDep) -> 
     operation_id="compatComponents",
     summary="List components",
     responses=error_responses(NotFound),
+    dependencies=[require("app.read", "app")],
 )
 async def list_components(app: AppName, context: ContextDep) -> compat.CompatComponentList:
     """Return an application's components."""
@@ -100,6 +116,7 @@ async def list_components(app: AppName, context: ContextDep) -> compat.CompatCom
     operation_id="compatAnalyze",
     summary="Analyze an application",
     responses=error_responses(NotFound, NothingToRun, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep) -> compat.CompatAnalysis:
     """Analyze an application and wait up to five minutes for the result."""
@@ -112,6 +129,7 @@ async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, ru
     summary="Deploy components",
     status_code=202,
     responses=error_responses(NotFound, NothingToRun, ChangeInProgress, PrerequisiteMissing),
+    dependencies=[require("app.deploy", "app")],
 )
 async def deploy_components(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: DeployComponentsBody
@@ -127,7 +145,13 @@ async def deploy_components(
     return await starter.change("DeployApp", ChangeRequest(app=app, cause="deploy", components=body.components))
 
 
-@router.get("/{app}/logs", operation_id="compatLogs", summary="Get logs", responses=error_responses(NotFound))
+@router.get(
+    "/{app}/logs",
+    operation_id="compatLogs",
+    summary="Get logs",
+    responses=error_responses(NotFound),
+    dependencies=[require("logs.read", "app")],
+)
 async def get_logs(
     app: AppName, context: ContextDep, component: ComponentName | None = None, tail: int = Query(200, ge=0, le=10_000)
 ) -> compat.CompatLogList:

@@ -4,6 +4,7 @@ from fastapi import APIRouter, Response
 
 from api.deps import ContextDep
 from api.errors import error_responses
+from api.permissions import require
 from api.schemas import compat
 from api.schemas.requests import derive_name
 from iarnet.errors import (
@@ -32,13 +33,20 @@ _SECRET_CONFIG_KEYS = {"kubeconfig", "client_key", "ssh_key", "token", "password
     operation_id="compatCapacity",
     summary="Get total capacity",
     responses=error_responses(),
+    dependencies=[require("provider.read", "provider")],
 )
 async def get_capacity(context: ContextDep) -> compat.CompatCapacity:
     """Return the total capacity of all active providers, in cores, GiB and devices."""
     return compat.to_compat_capacity(await context.store.providers.list_states())
 
 
-@router.get("/providers", operation_id="compatProviders", summary="List providers", responses=error_responses())
+@router.get(
+    "/providers",
+    operation_id="compatProviders",
+    summary="List providers",
+    responses=error_responses(),
+    dependencies=[require("provider.read", "provider")],
+)
 async def list_providers(context: ContextDep) -> compat.CompatProviderList:
     """Return all providers with their status and capacity."""
     return compat.CompatProviderList(
@@ -52,6 +60,7 @@ async def list_providers(context: ContextDep) -> compat.CompatProviderList:
     summary="Register a provider",
     status_code=201,
     responses=error_responses(AlreadyExists, ProviderRefused, ProviderUnavailable),
+    dependencies=[require("provider.manage", "provider")],
 )
 async def add_provider(
     body: compat.CompatProviderBody, context: ContextDep, response: Response

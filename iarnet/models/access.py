@@ -1,0 +1,53 @@
+"""Principals, actions and resources: the vocabulary of authorization."""
+
+from typing import Literal, get_args
+
+from iarnet.models.base import Value
+
+Action = Literal[
+    "analysis.run",
+    "app.configure",
+    "app.create",
+    "app.delete",
+    "app.deploy",
+    "app.exec",
+    "app.operate",
+    "app.read",
+    "docs.read",
+    "logs.read",
+    "node.read",
+    "provider.manage",
+    "provider.read",
+    "run.read",
+    "run.replay",
+    "secret.list",
+    "secret.write",
+    "traffic.read",
+    "traffic.write",
+    "volume.delete",
+    "volume.read",
+]
+"""What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it."""
+
+ResourceKind = Literal["app", "deployment", "domain", "endpoint", "node", "provider", "route", "run", "secret"]
+
+
+class Resource(Value):
+    """The object of an action. An empty name stands for all resources of the kind."""
+
+    kind: ResourceKind
+    name: str = ""
+
+
+class Principal(Value):
+    """The caller of a request, with the actions that it may perform on any resource."""
+
+    name: str
+    actions: frozenset[Action] = frozenset()
+
+
+LOCAL_ADMINISTRATOR = Principal(name="local-admin", actions=frozenset(get_args(Action)))
+"""Whoever presents the token in the data directory."""
+
+ANONYMOUS = Principal(name="anonymous")
+"""The caller of a public route or RPC."""
