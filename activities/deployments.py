@@ -167,7 +167,9 @@ class DeploymentRecordActivities:
 
     async def _add_event(self, deployment: Deployment, kind: str, message: str) -> None:
         data = {"trace": deployment.trace} if deployment.trace else {}
-        event = AppEvent(time=self._clock(), app=deployment.app, kind=kind, message=message, data=data)
+        event = AppEvent(
+            time=self._clock(), app=deployment.app, kind=kind, actor=deployment.actor, message=message, data=data
+        )
         await self._store.events.add(event)
 
 

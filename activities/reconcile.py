@@ -20,6 +20,7 @@ from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.errors import IarnetError, NotFound, StaleEpoch
 from iarnet.gateway.base import Gateways
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.app import App, AppEvent
 from iarnet.models.plan import ChangeCause
 from iarnet.models.reconciliation import (
@@ -28,6 +29,7 @@ from iarnet.models.reconciliation import (
     DriftOutcome,
     ManagedResource,
     ProviderDriftReport,
+    ReconcilePassInput,
     ReconcileRequest,
 )
 from iarnet.models.volume import VolumeRecord
@@ -60,6 +62,7 @@ async def start_reconciliation(client: Client, provider_id: str) -> None:
         id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
         id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
         static_summary=f"reconcile {provider_id}",
+        memo={ACTOR_MEMO_KEY: SYSTEM_ACTOR},
     )
 
 
@@ -68,7 +71,7 @@ class _PassState:
     """The state of the provider and of the store in one reconciliation pass."""
 
     provider: Provider
-    request: ReconcileRequest
+    request: ReconcilePassInput
     stored: StoreSnapshot
     resources: dict[str, ManagedResource]
 
@@ -105,7 +108,7 @@ class ReconcileActivities:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     @activity.defn
-    async def reconcile_provider(self, request: ReconcileRequest) -> ProviderDriftReport:
+    async def reconcile_provider(self, request: ReconcilePassInput) -> ProviderDriftReport:
         """Run one reconciliation pass. Passes for the same provider are serialized.
 
         Raises:
@@ -148,7 +151,7 @@ class ReconcileActivities:
         if settled := [record for record in unknown if state.stored.is_settled(record.app)]:
             await self._store.volumes.record(settled)
 
-    async def _observe(self, request: ReconcileRequest) -> _PassState:
+    async def _observe(self, request: ReconcilePassInput) -> _PassState:
         """Read the provider, then the store.
 
         Instances are recorded before creation, so one without a record is an orphan.
@@ -227,7 +230,7 @@ class ReconcileActivities:
         finding = finding.model_copy(update={"outcome": outcome, "problem": problem})
         activity.logger.info("%s %s: %s (%s)", finding.action, finding.name, outcome, problem or finding.reason)
         if outcome == "done" and finding.app:
-            await self._add_event(state.request.provider_id, finding)
+            await self._add_event(state, finding)
         return finding
 
     async def _apply_action(self, state: _PassState, finding: DriftFinding) -> tuple[DriftOutcome, str]:
@@ -315,7 +318,7 @@ class ReconcileActivities:
             return "left", "a change is in progress"
         return "done", ""
 
-    async def _add_event(self, provider_id: str, finding: DriftFinding) -> None:
+    async def _add_event(self, state: _PassState, finding: DriftFinding) -> None:
         action = _EVENT_TEMPLATES[finding.action].format(f"{finding.kind} {finding.name}")
         await self._store.events.add(
             AppEvent(
@@ -323,7 +326,8 @@ class ReconcileActivities:
                 app=finding.app,
                 instance=finding.name if finding.kind == "instance" else "",
                 kind=f"reconcile.{finding.action}",
-                message=f"{action} on {provider_id}: {finding.reason}",
+                actor=state.request.actor,
+                message=f"{action} on {state.request.provider_id}: {finding.reason}",
             )
         )
 

@@ -16,6 +16,7 @@ from activities.reconcile import start_reconciliation
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import InstanceFailed, NotFound
 from iarnet.gateway.base import Gateways
+from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
 from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.app import App, AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
@@ -182,7 +183,7 @@ class WatchActivities:
                 id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
                 static_summary=f"{request.cause} {request.app}",
                 task_timeout=WORKFLOW_TASK_TIMEOUT,
-                memo={"asker": requester},
+                memo={"asker": requester, ACTOR_MEMO_KEY: SYSTEM_ACTOR},
             )
         except WorkflowAlreadyStartedError:
             return False

@@ -7,6 +7,7 @@ from fastapi import Depends, Request
 from starlette.requests import HTTPConnection
 
 from api.context import ApiContext
+from api.permissions import PrincipalDep
 from api.runs.starter import WorkflowStarter
 from api.runs.status import WorkflowRunMonitor
 
@@ -20,8 +21,8 @@ async def get_api_context(connection: HTTPConnection) -> ApiContext:
 ContextDep = Annotated[ApiContext, Depends(get_api_context)]
 
 
-async def get_workflow_starter(context: ContextDep) -> WorkflowStarter:
-    """Return a workflow starter for this node."""
+async def get_workflow_starter(context: ContextDep, principal: PrincipalDep) -> WorkflowStarter:
+    """Return a workflow starter that acts for the request's principal."""
     return WorkflowStarter(
         client=context.temporal,
         deployments=context.store.deployments,
@@ -29,6 +30,7 @@ async def get_workflow_starter(context: ContextDep) -> WorkflowStarter:
         namespace=context.namespace,
         node=context.node,
         ui=context.temporal_ui,
+        actor=principal.name,
     )
 
 

@@ -7,8 +7,9 @@ from temporalio import workflow
 from activities.options import RECONCILE_OPTIONS, node_task_queue
 from activities.reconcile import ReconcileActivities, has_deferred_drift_findings
 from activities.watches import WatchActivities
-from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcileRequest
+from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcilePassInput, ReconcileRequest
 from workflows.runtime.activity_calls import execute_on_node
+from workflows.runtime.actor import get_run_actor
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
@@ -40,7 +41,7 @@ class Reconcile:
         report = await execute_on_node(
             node_task_queue(home),
             ReconcileActivities.reconcile_provider,
-            request,
+            ReconcilePassInput(**dict(request), actor=get_run_actor()),
             summary=f"compare {request.provider_id} with the store",
             options=RECONCILE_OPTIONS,
         )

@@ -27,6 +27,7 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
+from iarnet.models.access import ACTOR_MEMO_KEY
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
@@ -63,7 +64,7 @@ class RunAccepted(StartedWorkflow):
 
 @dataclass(frozen=True, kw_only=True)
 class WorkflowStarter:
-    """Starts the workflows behind the API's routes."""
+    """Starts the workflows behind the API's routes on behalf of `actor`, the request's principal."""
 
     client: Client
     deployments: DeploymentRepository
@@ -71,6 +72,7 @@ class WorkflowStarter:
     namespace: str
     node: str
     ui: str
+    actor: str
 
     async def import_app(self, request: ImportRequest, ref: str) -> RunAccepted:
         """Start an import, or join the running import of the same ref."""
@@ -125,6 +127,7 @@ class WorkflowStarter:
             id=f"reconcile.{request.provider_id}.{secrets.token_hex(6)}",
             task_queue=self.task_queue,
             static_summary=f"{'check drift on' if request.dry_run else 'reconcile'} {request.provider_id}",
+            memo={ACTOR_MEMO_KEY: self.actor},
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,
         )
@@ -178,6 +181,7 @@ class WorkflowStarter:
             id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
             search_attributes=self._attributes(app, cause),
             static_summary=summary,
+            memo={ACTOR_MEMO_KEY: self.actor},
             task_timeout=WORKFLOW_TASK_TIMEOUT,
             request_eager_start=True,
             rpc_timeout=RPC_TIMEOUT,

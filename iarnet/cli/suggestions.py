@@ -4,6 +4,7 @@ _SYNONYMS = (
     ("apps", "list ls"),
     ("status", "ps get describe info inspect show open url"),
     ("status APP --revisions", "releases revisions history"),
+    ("status APP --deployments", "deployments history"),
     ("deploy URL", "run launch create apply push install"),
     ("deploy APP --set COMPONENT.env.NAME=VALUE", "env set"),
     ("exec APP COMPONENT COMMAND", "run shell ssh sh bash console attach"),

@@ -1,4 +1,4 @@
-"""Principals, actions and resources: the vocabulary of authorization."""
+"""Principals, actions, resources and actors: the vocabulary of authorization."""
 
 from typing import Literal, get_args
 
@@ -51,3 +51,15 @@ LOCAL_ADMINISTRATOR = Principal(name="local-admin", actions=frozenset(get_args(A
 
 ANONYMOUS = Principal(name="anonymous")
 """The caller of a public route or RPC."""
+
+SYSTEM_ACTOR = "system"
+"""The actor of whatever a node does by itself, such as healing, failover and recovery."""
+
+TEMPORAL_ACTOR = "temporal-client"
+"""The actor of a workflow or update that was sent directly to Temporal, for example with the Temporal CLI."""
+
+UNKNOWN_ACTOR = "unknown"
+"""The actor of records that were made before actors were recorded."""
+
+ACTOR_MEMO_KEY = "actor"
+"""The memo field in which a node names the actor of a run. Inputs have none, so a copied input can't carry one."""

@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import CertificateKind
@@ -22,6 +23,7 @@ class BeginChangeInput(Value):
 
     app: AppName
     cause: ChangeCause
+    actor: str = UNKNOWN_ACTOR
     workflow_id: str
     run_id: str
     node: str = ""

@@ -4,6 +4,7 @@ from typing import Any, Literal
 
 from pydantic import Field
 
+from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.component import Component
 from iarnet.models.edge import Edge
@@ -76,7 +77,10 @@ class Revision(Value):
 
 
 class AppEvent(Value):
-    """An entry in an application's event log. `id` increases across all applications."""
+    """An entry in an application's event log. `id` increases across all applications.
+
+    `actor` requested what the event reports, or is `system` if the node acted by itself.
+    """
 
     id: int = 0
     time: Timestamp
@@ -84,5 +88,6 @@ class AppEvent(Value):
     component: str = ""
     instance: str = ""
     kind: str
+    actor: str = SYSTEM_ACTOR
     message: str
     data: dict[str, Any] = {}

@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+from iarnet.models.access import UNKNOWN_ACTOR
 from iarnet.models.base import AppName, Timestamp, Value
 from iarnet.models.plan import ChangeCause
 
@@ -74,7 +75,8 @@ class Deployment(Value):
     """One execution of a plan.
 
     `id` is `{app}.{number}`. `node` is the node that reads the sources and builds the images. `trace` is the trace ID
-    if `telemetry.endpoint` is configured.
+    if `telemetry.endpoint` is configured. `actor` started the change: a principal such as `local-admin`, `system`
+    or `temporal-client`.
     """
 
     id: str
@@ -82,6 +84,7 @@ class Deployment(Value):
     number: int
     epoch: int
     cause: ChangeCause
+    actor: str = UNKNOWN_ACTOR
     workflow_id: str
     run_id: str
     node: str = ""

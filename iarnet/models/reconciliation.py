@@ -79,6 +79,12 @@ class ReconcileRequest(WorkflowRequest):
     max_passes: int = Field(default=1, ge=1, le=100)
 
 
+class ReconcilePassInput(ReconcileRequest):
+    """Input of one reconciliation pass: the workflow's request, and the actor to record in its events."""
+
+    actor: str
+
+
 class ProviderDriftReport(Value):
     """The drift found on one provider. `problem` is set if the provider could not be inspected."""
 

@@ -15,7 +15,7 @@ BUILD_LOG_LINES = 2000
 
 _INSERT_EVENT = events.insert().returning(events.c.id)
 _EVENTS_AFTER = (
-    select(events.c.id, events.c.event)
+    select(events.c.id, events.c.actor, events.c.event)
     .where(events.c.id > bindparam("after"))
     .order_by(events.c.id)
     .limit(bindparam("limit"))
@@ -41,7 +41,8 @@ class SqlEventRepository:
                 # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5
                 # and never read 5.
                 connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
-            number: int = connection.execute(_INSERT_EVENT, {"app": event.app, "event": event}).scalar_one()
+            row = {"app": event.app, "actor": event.actor, "event": event}
+            number: int = connection.execute(_INSERT_EVENT, row).scalar_one()
             return number
 
         return event.model_copy(update={"id": await self._database.write(work)})
@@ -80,4 +81,4 @@ class SqlEventRepository:
 
 def _row_to_event(row: Row[Any]) -> AppEvent:
     event: AppEvent = row.event
-    return event.model_copy(update={"id": row.id})
+    return event.model_copy(update={"id": row.id, "actor": row.actor})

@@ -81,6 +81,7 @@ deployments = Table(
     Column("finished_at", UtcDateTime),
     Column("trace", Text, nullable=False, server_default=text("''")),
     Column("request", JsonDocument(ChangeRequest)),
+    Column("actor", Text, nullable=False, server_default=text("'unknown'")),
     UniqueConstraint("app", "number"),
 )
 
@@ -90,6 +91,7 @@ events = Table(
     Column("id", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
     Column("app", Text, nullable=False, index=True),
     Column("event", JsonDocument(AppEvent), nullable=False),
+    Column("actor", Text, nullable=False, server_default=text("'unknown'")),
     sqlite_autoincrement=True,
 )
 

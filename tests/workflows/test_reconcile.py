@@ -9,7 +9,7 @@ from temporalio.client import Client
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 from activities.options import SHARED_TASK_QUEUE, node_task_queue
-from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcileRequest
+from iarnet.models.reconciliation import DriftFinding, ProviderDriftReport, ReconcilePassInput, ReconcileRequest
 from workflows import reconcile
 from workflows.reconcile import Reconcile
 
@@ -37,7 +37,7 @@ class FakeReconcileActivities:
         return NODE
 
     @activity.defn
-    async def reconcile_provider(self, request: ReconcileRequest) -> ProviderDriftReport:
+    async def reconcile_provider(self, request: ReconcilePassInput) -> ProviderDriftReport:
         self.passes_left.append(request.max_passes)
         return ProviderDriftReport(provider_id=request.provider_id, findings=tuple(self._findings.pop(0)))
 

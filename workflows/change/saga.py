@@ -38,6 +38,7 @@ from workflows.change.executor import PlanExecutor
 from workflows.change.progress import ProgressTracker
 from workflows.change.rollback_report import list_unreverted_effects
 from workflows.runtime.activity_calls import execute_on_node, try_local_activity
+from workflows.runtime.actor import get_run_actor
 from workflows.runtime.cancellation import is_cancel_requested, raise_if_cancelled, shield_from_cancel
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
@@ -80,6 +81,7 @@ class ChangeSaga:
             BeginChangeInput(
                 app=self._request.app,
                 cause=self._request.cause,
+                actor=get_run_actor(),
                 workflow_id=info.workflow_id,
                 run_id=info.run_id,
                 git=self._request.git,

@@ -129,7 +129,7 @@ def show_status(
             colorize_status(found["status"]),
             f"  r{found['revision']}  " if found["revision"] else "  ",
         )
-        + Text.assemble(*(("last deployment: ", change, "  ") if change else ()))
+        + Text.assemble(*(("last deployment: ", change, f" ({found['deployment']['actor']})  ") if change else ()))
         + Text(replace_control_characters(f"{found['git']['url']} {(found['commit'] or '')[:12]}"), style="dim")
     )
     show_traffic = any(has_recent_traffic(c) for c in found["components"])
@@ -278,6 +278,7 @@ def _print_deployments(session: CliSession, app: str) -> None:
         (
             d["id"],
             d["cause"],
+            d["actor"],
             colorize_status(d["status"]),
             f"r{d['revision']}",
             format_commit(d["progress"] or {}),
@@ -287,7 +288,7 @@ def _print_deployments(session: CliSession, app: str) -> None:
         for d in found["deployments"]
     ]
     return session.output.print_table(
-        ("deployment", "cause", "status", "revision", "commit", "started", "error"), rows
+        ("deployment", "cause", "actor", "status", "revision", "commit", "started", "error"), rows
     )
 
 

@@ -29,7 +29,7 @@ def show_events(
             continue
         subject = "/".join(part for part in (event["app"], event["component"]) if part)
         text = Text.assemble((event["time"], "dim"), "  ", (subject, "bold"), "  ", event["kind"], "  ")
-        session.output.out.print(text + Text(replace_control_characters(event["message"])))
+        session.output.out.print(text + Text(replace_control_characters(f"{event['actor']}  {event['message']}")))
 
 
 def _fetch_events(session: CliSession, app: str, after: int, follow: bool) -> Iterator[dict[str, Any]]:

@@ -18,7 +18,7 @@ from iarnet.models.component import Volume
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderHealth, ProviderState
-from iarnet.models.reconciliation import DriftFinding, ReconcileRequest
+from iarnet.models.reconciliation import DriftFinding, ReconcilePassInput
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import AppNetwork
@@ -74,7 +74,7 @@ class ReconcileHarness:
         )
 
     async def run(self, **fields: bool | int) -> tuple[DriftFinding, ...]:
-        request = ReconcileRequest.model_validate({"provider_id": PROVIDER_ID, **fields})
+        request = ReconcilePassInput.model_validate({"provider_id": PROVIDER_ID, "actor": "system", **fields})
         report = await ActivityEnvironment().run(self.activities.reconcile_provider, request)
         return report.findings
 
@@ -233,7 +233,7 @@ async def test_defers_to_change_started_meanwhile(harness: ReconcileHarness) -> 
     await harness.create_instance("shop", "web", revision=2, recorded=False)
     observe = harness.activities._observe
 
-    async def begun(request: ReconcileRequest) -> object:
+    async def begun(request: ReconcilePassInput) -> object:
         found = await observe(request)
         await harness.store.deployments.begin(
             BeginChangeInput(app="shop", cause="deploy", workflow_id="change.shop", run_id="two")
@@ -255,7 +255,7 @@ async def test_unreachable_provider_fails_and_deletes_no_records(harness: Reconc
     assert [row.name for row in await harness.store.instances.list()] == ["iarnet-shop-web-r1-0"]
     with pytest.raises(NotFound):
         await ActivityEnvironment().run(
-            harness.activities.reconcile_provider, ReconcileRequest(provider_id="nowhere")
+            harness.activities.reconcile_provider, ReconcilePassInput(actor="system", provider_id="nowhere")
         )
 
 
