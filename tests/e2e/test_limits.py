@@ -37,9 +37,9 @@ def test_node_limits(tmp_path: Path, repositories: Path, docker_url: str) -> Non
 def test_provider_limits(tmp_path: Path, repositories: Path, docker_url: str) -> None:
     source = application(repositories / "rented", worker("one", resources="{memory: 64Mi}"))
     with run_node(tmp_path / "node", docker_url, IARNET_DOCKER__HOST="none") as node:
-        box = {"id": "box", "name": "Box", "type": "docker", "url": docker_url, "config": {"gateway": "false"}}
-        added = node.api("POST", "/api/v1/providers", {**box, "limits": {"memory_bytes": 100 * MIB}})
-        assert added.status_code == 201, added.text
+        limits = ("--limit", "memory=100Mi", "--limit", "cpu=1.5")
+        node.ok("providers", "add", "box", docker_url, "--config-value", "gateway=false", *limits)
+        assert node.api("GET", "/api/v1/providers/box").json()["limits"]["cpu_millis"] == 1500
         node.ok("deploy", source.url, "--name", "rented")
         error = expect_cli_error(node, "scale", "rented", "one=2", code="InsufficientCapacity", status=1)
         assert "box: memory 128 MiB requested, 100 MiB free" in error["message"]

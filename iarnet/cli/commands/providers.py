@@ -10,8 +10,14 @@ from iarnet.cli.exit_codes import EXIT_FAILED
 from iarnet.cli.output import colorize_status
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
-from iarnet.models.quantity import format_milli_units, format_size
+from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
 
+_LIMIT_FIELDS = {
+    "cpu": ("cpu_millis", parse_milli_units),
+    "memory": ("memory_bytes", parse_size),
+    "storage": ("storage_bytes", parse_size),
+    "gpu": ("gpu_millis", parse_milli_units),
+}
 _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider ID.", show_default=False)]
 
 
@@ -59,6 +65,14 @@ def add_provider(
     labels: Annotated[
         list[str] | None, typer.Option("--label", metavar="KEY=VALUE", help="Provider label. Repeatable.")
     ] = None,
+    limits: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--limit",
+            metavar="RESOURCE=AMOUNT",
+            help="Maximum cpu, memory, storage or gpu that applications may reserve, such as memory=8Gi. Repeatable.",
+        ),
+    ] = None,
 ) -> None:
     """Register a provider and connect to it."""
     session = get_session(ctx)
@@ -73,6 +87,7 @@ def add_provider(
         "config": values,
         "secrets": parse_key_values(secrets, "--secret"),
         "labels": parse_key_values(labels, "--label"),
+        "limits": _parse_limits(limits) if limits else None,
     }
     found = session.client.post("providers", body=body)
     session.output.print_result(found, f"Added provider {provider}: {_format_health(found['health'])}")
@@ -117,6 +132,21 @@ def _format_health(health: dict[str, Any]) -> str:
     if health["reachable"]:
         return f"reachable in {health['latency_s'] * 1000:.0f} ms, version {health['version']}"
     return f"unreachable: {health['problem']}" + (f"\n  hint: {health['hint']}" if health["hint"] else "")
+
+
+def _parse_limits(texts: list[str]) -> dict[str, int]:
+    limits: dict[str, int] = {}
+    for resource, amount in parse_key_values(texts, "--limit", example="memory=8Gi").items():
+        if resource not in _LIMIT_FIELDS:
+            hint = f"Use one of: {', '.join(_LIMIT_FIELDS)}."
+            raise InvalidInput(f"Unknown resource `{resource}`.", where="--limit", hint=hint)
+        field, parse = _LIMIT_FIELDS[resource]
+        try:
+            limits[field] = parse(amount)
+        except ValueError as error:
+            hint = "Use amounts such as cpu=4, cpu=500m or memory=8Gi."
+            raise InvalidInput(f"`{resource}={amount}`: {error}.", where="--limit", hint=hint) from error
+    return limits
 
 
 def _read_value(value: str, cwd: Path) -> str:

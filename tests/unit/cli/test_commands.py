@@ -61,6 +61,8 @@ def error_json(result):
         (["analyze", "idle"], "NothingToRun", 3),
         (["analyze", "./not-there"], "InvalidUrl", 3),
         (["providers", "add", "x", "tcp://h:1", "--config-value", "ca_cert=@/not/there"], "InvalidInput", 3),
+        (["providers", "add", "x", "tcp://h:1", "--limit", "ram=1Gi"], "InvalidInput", 3),
+        (["providers", "add", "x", "tcp://h:1", "--limit", "memory=lots"], "InvalidInput", 3),
     ],
 )
 def test_errors_have_code_and_exit_code_without_traceback(call, args, code, exit_code):
