@@ -1,6 +1,7 @@
 """Activities that turn a change request into a plan: resolve the revision, place it, diff, and reserve capacity."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from datetime import timedelta
 from functools import partial
 
@@ -107,11 +108,14 @@ class PlanningActivities:
         async with auto_heartbeat():
             snapshot = await load_app_snapshot(self._store, self._providers, self._owner, prepare.request.app)
             target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
-            plan = await (
-                self._plan_deployment(prepare, target, snapshot) if target else self._plan_teardown(prepare, snapshot)
-            )
-            plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
-            _check_size(plan)
+            async with self._revert_if_refused(prepare, target):
+                plan = await (
+                    self._plan_deployment(prepare, target, snapshot)
+                    if target
+                    else self._plan_teardown(prepare, snapshot)
+                )
+                plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
+                _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
                 await self._revisions.save_target(target, prepare.request)
             if not prepare.dry_run and not prepare.compensation:
@@ -131,6 +135,25 @@ class PlanningActivities:
             until = self._clock() + timedelta(seconds=_SELECTION_LEASE_S)
             await self._reserve([selection_lease(request, c, provider, until) for c, provider in requested], snapshot)
         return placement
+
+    @asynccontextmanager
+    async def _revert_if_refused(
+        self, prepare: PrepareChangeInput, target: TargetRevision | None
+    ) -> AsyncIterator[None]:
+        """Take back the generated secrets and the port claims if the block fails.
+
+        Both are inputs of the plan, so they exist before it can be refused. `finish_change` releases the capacity.
+        """
+        if target is None or prepare.dry_run:
+            yield
+            return
+        claims = await self._ports.list_claims(prepare.request.app)
+        try:
+            yield
+        except IarnetError:
+            await self._ports.restore_claims(prepare.request.app, claims)
+            await self._revisions.discard_target(target)
+            raise
 
     async def _plan_teardown(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         """Plan the removal of all instances of the application."""

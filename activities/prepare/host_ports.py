@@ -58,6 +58,18 @@ class HostPortAllocator:
                     notes.append(_fallback_note(component.name, wanted, port, free=free))
         return chosen, notes
 
+    async def list_claims(self, app: str) -> dict[tuple[str, str], HostPort]:
+        """Return the application's host ports by (provider, key)."""
+        return await self._ledger.list_app_ports(app)
+
+    async def restore_claims(self, app: str, claims: Mapping[tuple[str, str], HostPort]) -> None:
+        """Return the application to `claims`, except for ports that another application has claimed since."""
+        current = await self.list_claims(app)
+        unchanged = {holder for holder, port in claims.items() if current.get(holder) == port}
+        await self._ledger.release_ports(app, keep=unchanged)
+        for provider_id, key in claims.keys() - unchanged:
+            await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
+
     async def _allocate_one(
         self,
         app: str,

@@ -33,7 +33,7 @@ class TargetRevision:
 
     `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
     reapplies. `is_new` means that the revision is not stored yet, and `has_overrides` that the request's overrides
-    belong to it.
+    belong to it. `generated_secrets` names the secrets that were created for it.
     """
 
     revision: Revision
@@ -41,6 +41,7 @@ class TargetRevision:
     deferred_overrides: tuple[str, ...] = ()
     is_new: bool = False
     has_overrides: bool = False
+    generated_secrets: tuple[str, ...] = ()
 
 
 class RevisionResolver:
@@ -90,10 +91,18 @@ class RevisionResolver:
                 _, analysis = await self._load_analysis(app, revision.commit)
                 await self._save_overrides(_select_required_variables(request, analysis.components))
             raise
-        if not prepare.dry_run:
-            await self._ensure_secrets(revision)  # first, because the revision records their versions
+        # First, because the revision records their versions.
+        generated = () if prepare.dry_run else await self._ensure_secrets(revision)
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision))
-        return TargetRevision(revision, await self._build_requests(app, revision), is_new=is_new, has_overrides=True)
+        builds = await self._build_requests(app, revision)
+        return TargetRevision(revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated)
+
+    async def discard_target(self, target: TargetRevision) -> None:
+        """Delete the secrets that were generated for a refused request. No instance has used them."""
+        for name in target.generated_secrets:
+            # Deleting a secret also deletes those below it, which may be older.
+            if set(await self._secrets.names(name)) <= set(target.generated_secrets):
+                await self._secrets.delete(name)
 
     async def save_target(self, target: TargetRevision, request: ChangeRequest) -> None:
         """Store the revision and the overrides of an accepted request."""
@@ -274,15 +283,17 @@ class RevisionResolver:
             if c.build
         }
 
-    async def _ensure_secrets(self, revision: Revision) -> None:
-        """Generate the secrets that the analysis names. Secrets that the user names must already exist."""
+    async def _ensure_secrets(self, revision: Revision) -> tuple[str, ...]:
+        """Generate the missing secrets that the analysis names, and return their names. The user's must exist."""
         user_provided = set(revision.settings.secrets.values())
         referenced = {name for component in revision.components for name in component.secret_names}
         for name in sorted(referenced & user_provided):
             await self._secrets.get(name)
-        for name in sorted(referenced - user_provided):
+        missing = [name for name in sorted(referenced - user_provided) if not await self._secrets.get_version(name)]
+        for name in missing:
             await self._secrets.ensure(name)
             fault_injection.crash_if_fault_armed("secret.generated")
+        return tuple(missing)
 
 
 def _validate(revision: Revision) -> Revision:

@@ -343,6 +343,10 @@ class ResourceLedger(Protocol):
         """Return the app and key that hold each claimed host port of a provider."""
         ...
 
+    async def list_app_ports(self, app: str) -> dict[tuple[str, str], HostPort]:
+        """Return an app's host ports by (provider, key)."""
+        ...
+
     async def release_ports(self, app: str, keep: set[tuple[str, str]] | None = None) -> None:
         """Release an app's host ports, except the (provider, key) pairs in `keep`."""
         ...

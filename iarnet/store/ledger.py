@@ -92,6 +92,14 @@ class SqlResourceLedger:
             }
         )
 
+    async def list_app_ports(self, app: str) -> dict[tuple[str, str], HostPort]:
+        """Read an app's port claims on all providers."""
+        return await self._database.read(
+            lambda c: {
+                (row.provider_id, row.key): (row.port, row.transport) for row in select_rows(c, _PORTS, app=app)
+            }
+        )
+
     async def release_ports(self, app: str, keep: set[tuple[str, str]] | None = None) -> None:
         """Delete an app's port claims, except those in `keep`."""
         retained = [and_(_port.provider_id == provider, _port.key == key) for provider, key in sorted(keep or ())]

@@ -22,7 +22,7 @@ from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
-from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, ProviderUnavailable
+from iarnet.errors import InsufficientCapacity, InvalidInput, MissingVariable, PortTaken, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, PrepareChangeInput
 from iarnet.models.app import AppOverrides, AppStatus
@@ -42,7 +42,7 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
-from tests.e2e.busybox import application, render_manifest, worker
+from tests.e2e.busybox import application, render_manifest, server, worker
 from tests.e2e.repository import Repository, repository
 from tests.stores import new_store
 from workers.wiring.gateways import NodeGateways
@@ -564,6 +564,35 @@ async def test_refused_request_stores_nothing(
     assert (await harness.store.apps.get("shop")).settings == AppOverrides()
     assert [revision.number for revision in await harness.store.revisions.list("shop")] == [1]
     assert (await harness.deploy(ChangeRequest(app="shop"))).is_empty
+
+
+async def test_refused_request_leaves_no_secret_and_no_port_claim(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    web = server(secrets="{KEY: web/key}")
+    source = application(tmp_path / "repository", web)
+    await harness.import_and_analyze(source)
+    await harness.plan(await harness.begin(ChangeRequest(app="shop", settings={"web.publish": "20001"})))
+    ledger = harness.store.ledger
+    assert await ledger.claim_port("one", "shop", "idle/1/tcp", (20_008, "tcp"))
+    await harness.store.apps.create("other", GitSource(url=source.url), "")
+    assert await ledger.claim_port("one", "other", "web/80/tcp", (20_009, "tcp"))
+    before = (
+        await ledger.list_ports("one"),
+        await harness.secrets.names(),
+        await harness.secrets.get("apps/shop/web/key"),
+    )
+
+    added = server("extra", secrets="{KEY: extra/key}"), server("zone")
+    source.write("iarnet.yaml", render_manifest(web, *added)).commit()
+    await harness.import_and_analyze(source)
+    with pytest.raises(PortTaken):
+        await harness.deploy(ChangeRequest(app="shop", settings={"web.publish": "20002", "zone.publish": "20009"}))
+    after = (
+        await ledger.list_ports("one"),
+        await harness.secrets.names(),
+        await harness.secrets.get("apps/shop/web/key"),
+    )
+    assert after == before
 
 
 async def test_components_without_edges_share_a_provider(harness: PlanningHarness, tmp_path: Path) -> None:
