@@ -3,11 +3,12 @@
 from collections.abc import Iterable, Iterator
 
 from fastapi import APIRouter, Response
+from pydantic import ConfigDict
 
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
-from api.runs.starter import RunAccepted
+from api.runs.starter import RUN_EXAMPLE, RunAccepted
 from api.schemas.requests import (
     ChangeBody,
     RestartBody,
@@ -40,6 +41,16 @@ router = APIRouter(prefix="/api/v1/apps/{app}", tags=["changes"])
 
 _CHANGE_ERRORS = error_responses(NotFound, ChangeInProgress, PrerequisiteMissing)
 _AUTOMATIC_CAUSES = ("heal", "recover", "migrate")
+
+
+class RetryAccepted(RunAccepted):
+    """A started retry. `description` says what it repeats, which is not always a deployment of the latest commit."""
+
+    model_config = ConfigDict(
+        json_schema_extra={"examples": [RUN_EXAMPLE | {"description": "Retrying deployment shop.4 (deploy)."}]}
+    )
+
+    description: str
 
 
 @router.post(
@@ -125,7 +136,7 @@ async def start_app(app: AppName, context: ContextDep, starter: StarterDep, resp
 )
 async def retry_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RetryBody = RetryBody()
-) -> RunAccepted:
+) -> RetryAccepted:
     """Repeat the last deployment request, optionally with different overrides. Healthy instances are kept."""
     await context.store.apps.get(app)
     validate_override_values(body.settings)
@@ -138,7 +149,9 @@ async def retry_app(
     fetch = not has_overrides if body.fetch is None else body.fetch
     changes = ChangeRequest(app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch"}))
     request = build_retry_request(previous or ChangeRequest(app=app), changes)
-    return _with_location(response, await starter.change("DeployApp", request))
+    description = await _describe_retry(context.store, request)
+    run = _with_location(response, await starter.change("DeployApp", request))
+    return RetryAccepted(description=description, **run.model_dump())
 
 
 @router.post(
@@ -241,6 +254,19 @@ async def _find_request_to_retry(store: Store, app: str) -> ChangeRequest | None
     current = last.revision or await _last_running_revision(store, app)
     revision = None if last.cause in ("deploy", "retry") else current
     return ChangeRequest(app=app, cause=last.cause, revision=revision)
+
+
+async def _describe_retry(store: Store, request: ChangeRequest) -> str:
+    """Name the deployment whose request is repeated, looking past earlier retries of it."""
+    changes = _retry_candidates(await store.deployments.list(request.app))
+    original = next((change for change in changes if change.cause != "retry"), None)
+    subject = f"deployment {original.id} ({original.cause})" if original else f"the deployment of {request.app}"
+    if request.revision is None:
+        return f"Retrying {subject}."
+    return (
+        f"Retrying {subject} with revision r{request.revision}. "
+        f"To deploy the latest commit instead, run `iarnet deploy {request.app}`."
+    )
 
 
 def _retry_candidates(newest_first: Iterable[Deployment]) -> Iterator[Deployment]:

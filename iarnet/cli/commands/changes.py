@@ -117,7 +117,10 @@ def retry_app(
     }
     if fetch:
         warn_about_uncommitted_changes(session, app)
-    _run_change(session, app, "retry", body, detach=detach)
+    run = session.client.post("apps", app, "retry", body=body)
+    if not session.output.json:
+        session.output.print_note(run["description"])
+    _report_outcome(session, app, "retry", run, detach=detach)
 
 
 def roll_back_app(

@@ -76,7 +76,8 @@ def test_compat_communication_routes_mirror_v1(schema: dict[str, Any]) -> None:
 def test_workflow_routes_return_202_with_link(schema: dict[str, Any]) -> None:
     for path in STARTING:
         response = schema["paths"][path]["post"]["responses"]["202"]
-        assert response["content"]["application/json"]["schema"]["$ref"].endswith("/RunAccepted")
+        model = "RetryAccepted" if path.endswith("/retry") else "RunAccepted"
+        assert response["content"]["application/json"]["schema"]["$ref"].endswith(f"/{model}")
     assert set(schema["components"]["schemas"]["RunAccepted"]["properties"]) == {
         "workflow_id",
         "run_id",

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from api.context import ApiContext
-from api.routes.changes import _default_rollback_revision, _find_request_to_retry
+from api.routes.changes import _default_rollback_revision, _describe_retry, _find_request_to_retry
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.workflow_io import ChangeRequest
@@ -63,6 +63,16 @@ async def test_derives_request_from_cause_when_none_is_stored(
 async def test_failed_migration_is_retried_with_running_revision(shop: ApiContext) -> None:
     await record_deployment(shop, request(cause="migrate"), "failed", 0)
     assert await _find_request_to_retry(shop.store, "shop") == request(cause="migrate", revision=2)
+
+
+async def test_description_names_the_rollback_behind_earlier_retries(shop: ApiContext) -> None:
+    retry = request(cause="retry", revision=1)
+    await record_deployment(shop, request(cause="rollback", revision=1), "failed", 1)
+    await record_deployment(shop, retry, "failed", 1)
+    assert await _describe_retry(shop.store, retry) == (
+        "Retrying deployment shop.2 (rollback) with revision r1. "
+        "To deploy the latest commit instead, run `iarnet deploy shop`."
+    )
 
 
 async def test_skips_retry_with_invalid_override(shop: ApiContext) -> None:

@@ -324,6 +324,10 @@ def test_each_command_requests_its_change(call, args, cause):
     assert request.get("keep_data", True) is (cause != "delete")
 
 
+def test_retry_says_what_it_repeats(call):
+    assert "Retrying deployment shop." in call("retry", "shop").stderr
+
+
 def test_retry_fetches_by_default_only_without_overrides(call):
     def fetches(*args):
         return json.loads(document(call("retry", "shop", *args, "--json"))["result"]["notes"][0]).get("fetch", True)
