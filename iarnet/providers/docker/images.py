@@ -1,6 +1,7 @@
 """Pulling or loading images onto an engine."""
 
 import asyncio
+import re
 from contextlib import aclosing
 from typing import Any
 from weakref import WeakValueDictionary
@@ -28,6 +29,10 @@ _HINTS = (
     ("toomanyrequests", "The registry's rate limit was reached. Wait, or run `docker login` on the engine's host."),
     ("no space left", "Free disk space on the engine's host."),
 )
+# How the engine reports a connection to the registry that broke. A registry that it never reached is not retried.
+_CONNECTION_LOST = re.compile(
+    r"\bEOF\b|connection reset|broken pipe|read tcp|TLS handshake timeout|stream error|GOAWAY"
+)
 
 
 class ImageFetcher:
@@ -39,7 +44,12 @@ class ImageFetcher:
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def ensure(self, image: str, source: ImageSource | None) -> None:
-        """Load the image from `source` or pull it, unless the engine has it. Raises `ImageUnavailable`."""
+        """Load the image from `source` or pull it, unless the engine has it.
+
+        Raises:
+            ImageUnavailable: The image cannot be loaded or pulled.
+            ProviderError: The pull lost its connection. The error is retryable.
+        """
         if await self._engine.has_image(image):
             return
         async with self._locks.setdefault(image, asyncio.Lock()):
@@ -68,13 +78,25 @@ class ImageFetcher:
         except ProviderUnavailable:
             raise
         except (ProviderError, NotFound) as e:
+            if _CONNECTION_LOST.search(e.message):
+                raise self._interrupted_error(image, e.message) from e
             raise self._pull_error(image, e.message) from e
+        # A lost connection to the engine can look like the regular end of the stream.
+        if not await self._engine.has_image(image):
+            raise self._interrupted_error(image, "the engine's response ended early")
 
     async def _read_pull(self, image: str) -> None:
         async with aclosing(self._engine.stream(lambda c: _start_pull(c, image))) as progress:
             async for step in progress:
                 if "error" in step:
                     raise ProviderError(str(step["error"]))
+
+    def _interrupted_error(self, image: str, reason: str) -> ProviderError:
+        return ProviderError(
+            f"Pulling image {image} was interrupted: {reason}",
+            where=self._engine.connection.url,
+            hint="Check the network connections to the engine and from there to the registry, then retry.",
+        )
 
     def _pull_error(self, image: str, reason: str) -> ImageUnavailable:
         text = reason.lower()
