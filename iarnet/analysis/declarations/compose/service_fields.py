@@ -48,6 +48,7 @@ def summarize_for_evidence(node: YamlNode) -> str:
     return ", ".join(node.value)[:200] if isinstance(node.value, dict) else node.raw[:200]
 
 
+_DEFAULT_CPU_PERIOD_US = 100_000
 _LEGACY_RESOURCE_FIELDS = (
     ("limits", "cpus", "cpus"),
     ("limits", "memory", "mem_limit"),
@@ -77,12 +78,18 @@ def normalize_legacy_compose_fields(service: dict[str, YamlNode]) -> dict[str, Y
 
 
 def _with_cpus_from_quota(service: dict[str, YamlNode]) -> dict[str, YamlNode]:
-    """Derive `cpus` from `cpu_quota` and `cpu_period` unless it is set."""
+    """Derive `cpus` from `cpu_quota` and `cpu_period` unless it is set.
+
+    As in Docker, a period of 0 is the default period, and a quota of 0 or -1 sets no limit.
+    """
     if "cpu_quota" not in service or "cpus" in service:
         return service
     node = service["cpu_quota"]
-    period = _parse_microseconds(service["cpu_period"]) if "cpu_period" in service else 100_000
-    cores = f"{max(0, node.integer('cpu_quota')) / max(1, period):.3f}"
+    quota = node.integer("cpu_quota")
+    if quota <= 0:
+        return service
+    period = _parse_microseconds(service["cpu_period"]) if "cpu_period" in service else 0
+    cores = f"{quota / (period or _DEFAULT_CPU_PERIOD_US):.3f}"
     return service | {"cpus": YamlNode(cores, node.path, node.line, raw=cores)}
 
 

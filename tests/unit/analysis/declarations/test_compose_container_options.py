@@ -105,6 +105,16 @@ def test_gpus_and_jobs() -> None:
     assert service_facts("cpu_quota: 50000\nmem_reservation: 1m")["resources"].cpu_millis == 500  # type: ignore[attr-defined]
 
 
+@pytest.mark.parametrize(
+    ("quota", "period", "millis"),
+    [(50_000, "0", 500), (50_000, "0s", 500), (50_000, "25ms", 2000), (0, "0", 250), (-1, "50000", 250)],
+)
+def test_zero_cpu_period_and_quota_are_unset(quota: int, period: str, millis: int) -> None:
+    reserved = "deploy: {resources: {reservations: {cpus: '0.25'}}}"
+    found = service_facts(f"cpu_quota: {quota}\ncpu_period: {period}\n{reserved}")
+    assert found["resources"].cpu_millis == millis  # type: ignore[attr-defined]
+
+
 def test_configs_and_secrets_are_files() -> None:
     top_level = (
         "secrets:\n  key: {file: ./key.txt}\n  token: {environment: TOKEN}\n  outside: {external: true}\n"
