@@ -43,7 +43,8 @@ from iarnet.builds.context import (
     parse_dockerignore,
     write_build_context,
 )
-from iarnet.builds.dockerfile_compat import adapt_dockerfile_for_engine
+from iarnet.builds.dockerfile_compat import DockerfileOptions, adapt_dockerfile_for_engine
+from iarnet.builds.dockerfile_syntax import read_dockerfile
 from iarnet.errors import IarnetError
 from iarnet.models.analysis import Analysis
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component
@@ -157,7 +158,10 @@ def _skip_reason(analysis: Analysis, component: Component, local_images: frozens
 def _base_image_substitutes(component: Component, local_images: frozenset[str]) -> dict[str, str]:
     """Map each base image of the Dockerfile to its local substitute, or to "" if there is none."""
     dockerfile = component.build.dockerfile_inline if component.build else None
-    bases = adapt_dockerfile_for_engine(dockerfile or "", where=component.name, args={}, base_images={}).bases
+    adapted = adapt_dockerfile_for_engine(
+        read_dockerfile(dockerfile or "", component.name), DockerfileOptions(component.name)
+    )
+    bases = [image.name for image in adapted.images]
     return {base: base if base in local_images else _closest_image(base, local_images) for base in bases}
 
 
@@ -182,10 +186,8 @@ def _build_and_probe(engine: _Engine, name: str, root: Path, component: Componen
     tag = f"iarnet-bench-building:{secrets.token_hex(6)}"
     try:
         dockerfile = adapt_dockerfile_for_engine(
-            component.build.dockerfile_inline or "",
-            where=name,
-            args={},
-            base_images=_base_image_substitutes(component, engine.images),
+            read_dockerfile(component.build.dockerfile_inline or "", name),
+            DockerfileOptions(name, base_images=_base_image_substitutes(component, engine.images)),
         ).text
         if problem := _build_image(engine, root / component.build.context, dockerfile, tag):
             reason = next(

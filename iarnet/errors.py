@@ -105,7 +105,7 @@ class InvalidConfig(BadRequest):
 
 
 class InvalidUrl(BadRequest):
-    """A repository URL is not allowed."""
+    """The URL of a repository, a download or a registry is not allowed."""
 
 
 class InvalidComponent(BadRequest):

@@ -47,6 +47,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_docker_sockets
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
+from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
@@ -260,6 +261,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
             local_id=node_mode.get_local_provider_id(settings),
             gateway=settings.gateway.enabled,
             gateway_image=get_gateway_image(settings),
+            allowlist=HostAllowlist(settings.builds.allowed_hosts),
         ),
     )
     stack.push_async_callback(providers.aclose)
@@ -314,7 +316,10 @@ def _create_builder(
     return DockerBuilder(
         docker_url,
         sources,
+        analysis.create_downloader(settings),
         clock=utc_now,
+        allowlist=HostAllowlist(builds.allowed_hosts),
+        frontends=builds.frontends,
         network=builds.network,
         args=builds.args,
         base_images=builds.base_images,

@@ -15,6 +15,7 @@ from docker import auth
 from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from iarnet.docker_engine.stream import BlockingStream
+from iarnet.errors import ProviderError
 
 _BUILDKIT_VERSION = "2"
 _UPLOAD_CHUNK_BYTES = 1 << 20
@@ -67,6 +68,33 @@ async def run_build(
         try:
             async for message in messages:
                 on_message(message)
+        finally:
+            aborted.set()
+
+
+async def import_image(url: str, archive: IO[bytes], *, tag: str, labels: Mapping[str, str]) -> None:
+    """Create an image with the files of a tar archive on the engine at `url`. Raises `ProviderError`."""
+    params = {"fromSrc": "-", "repo": tag, "changes": [f"LABEL {name}={value}" for name, value in labels.items()]}
+    aborted = threading.Event()
+
+    def start(client: docker.APIClient) -> BlockingStream[Any]:
+        headers, body = {"Content-Type": "application/x-tar"}, _read_context(archive, aborted)
+        return open_engine_stream(
+            client,
+            "POST",
+            "/images/create",
+            read_json_messages,
+            strict=True,
+            params=params,
+            headers=headers,
+            data=body,
+        )
+
+    async with connect_docker_engine(url) as engine, aclosing(engine.stream(start)) as messages:
+        try:
+            async for message in messages:
+                if "error" in message:
+                    raise ProviderError(str(message["error"]), where=url, hint="Check the engine's free disk space.")
         finally:
             aborted.set()
 

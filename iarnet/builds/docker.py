@@ -3,15 +3,16 @@
 import asyncio
 import posixpath
 import tempfile
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import aclosing, suppress
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager, suppress
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 from typing import IO, Any
 from weakref import WeakValueDictionary
 
 from iarnet.builds.build_log import BuildLog
-from iarnet.builds.buildkit import run_build
+from iarnet.builds.buildkit import import_image, run_build
 from iarnet.builds.context import (
     CONTEXT_DOCKERFILE,
     dockerignore_exceptions_for_copy,
@@ -19,17 +20,26 @@ from iarnet.builds.context import (
     parse_dockerignore,
     write_build_context,
 )
-from iarnet.builds.dockerfile_compat import AdaptedDockerfile, DockerfileStagePreamble, adapt_dockerfile_for_engine
+from iarnet.builds.dockerfile_compat import (
+    FRONTEND_ARG,
+    AdaptedDockerfile,
+    DockerfileOptions,
+    DockerfileStagePreamble,
+    adapt_dockerfile_for_engine,
+)
+from iarnet.builds.dockerfile_syntax import read_dockerfile
 from iarnet.builds.errors import build_failed_error, build_rejected_error, dockerfile_location
-from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except
-from iarnet.builds.image_tags import hash_build_inputs, image_name
+from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except, overlay_base_image
+from iarnet.builds.image_resolution import ImageResolver
+from iarnet.builds.image_tags import downloads_image_name, hash_build_inputs, image_name
 from iarnet.docker_engine.client import connect_docker_engine
-from iarnet.docker_engine.image_ownership import APP_LABEL, find_image_access_problem
-from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
+from iarnet.docker_engine.image_ownership import APP_LABEL
+from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.observability.tracing import trace_methods
-from iarnet.sources.base import SourceStore, SourceTree
+from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
+from iarnet.sources.base import Downloader, RemoteSource, SourceStore, SourceTree
 
 _CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS"
 """The build argument that namespaces cache mounts, so that they are shared only within an application."""
@@ -53,7 +63,10 @@ class DockerBuilder:
     Args:
         url: Engine URL, `unix://...` or `tcp://...`.
         sources: Provides the source trees.
+        downloader: Fetches the remote sources of `ADD` instructions.
         clock: Provides the modification time of the files in the context.
+        allowlist: The private registries from which images may be pulled.
+        frontends: Allowed Dockerfile frontends besides Docker's own.
         network: Network mode of the build steps.
         args: Build arguments, passed to the Dockerfiles that declare them.
         base_images: Base image overrides; see `override_base_image`.
@@ -68,8 +81,11 @@ class DockerBuilder:
         self,
         url: str,
         sources: SourceStore,
+        downloader: Downloader,
         *,
         clock: Callable[[], datetime],
+        allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
+        frontends: Collection[str] = (),
         network: str = "",
         args: Mapping[str, str] | None = None,
         base_images: Mapping[str, str] | None = None,
@@ -79,6 +95,7 @@ class DockerBuilder:
         redact: Callable[[str], str] = str,
     ) -> None:
         self._url, self._sources, self._clock = url, sources, clock
+        self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -161,23 +178,55 @@ class DockerBuilder:
             ) from error
 
     async def _build(self, request: BuildRequest, log: BuildLog) -> None:
-        dockerfile, ignore = await self._prepare_dockerfile(request)
-        await self._require_image_access(request, (*dockerfile.bases, *dockerfile.copy_sources))
-        await self._pull_base_images(dockerfile.bases, log)
+        async with connect_docker_engine(self._url) as engine:
+            version = await engine.query(lambda c: c.version())
+            platform = f"{version['Os']}/{version['Arch']}"
+            images = ImageResolver(engine, request, platform=platform, allowlist=self._allowlist, log=log)
+            dockerfile, ignore = await self._prepare_dockerfile(request, images, platform)
         with tempfile.TemporaryFile() as context:
             await self._write_context(request, dockerfile, ignore, context)
-            try:
-                await run_build(self._url, context, log.add_message, **self._build_options(request, dockerfile))
-            except ProviderUnavailable:
-                raise
-            except IarnetError as error:
-                raise build_rejected_error(request, self._redact(error.message)) from error
+            async with self._downloads_image(request, dockerfile.downloads, log):
+                try:
+                    await run_build(self._url, context, log.add_message, **self._build_options(request, dockerfile))
+                except ProviderUnavailable:
+                    raise
+                except IarnetError as error:
+                    raise build_rejected_error(request, self._redact(error.message)) from error
         if log.error:
-            raise build_failed_error(request, log, dockerfile.bases)
+            raise build_failed_error(request, log, images.unavailable)
+
+    @asynccontextmanager
+    async def _downloads_image(
+        self, request: BuildRequest, sources: Sequence[RemoteSource], log: BuildLog
+    ) -> AsyncIterator[None]:
+        """Provide the remote `ADD` sources as an image. In the context, `COPY . .` would copy them too."""
+        if not sources:
+            yield
+            return
+        name = downloads_image_name(request.app, request.image)
+        with tempfile.TemporaryFile() as archive:
+            for source in sources:
+                log.add_message({"status": f"Downloading {source.label}"})
+            try:
+                await self._downloader.download(sources, archive, mtime=self._clock().timestamp())
+            except IarnetError as error:
+                kind = type(error) if error.retryable else BuildFailed
+                message, where = self._redact(error.message), dockerfile_location(request)
+                raise kind(message, where=where, hint=error.hint, component=request.component) from error
+            archive.seek(0)
+            await import_image(self._url, archive, tag=name, labels={APP_LABEL: request.app})
+        try:
+            yield
+        finally:
+            # An image that is left behind is removed with the application.
+            with suppress(IarnetError):
+                async with connect_docker_engine(self._url) as engine:
+                    await engine.call(lambda c: c.remove_image(name))
 
     def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
         args = {k: v for k, v in self._args.items() if k in dockerfile.declared} | request.build.args
         args[_CACHE_NAMESPACE_ARG] = request.app
+        args.pop(FRONTEND_ARG, None)  # if it is allowed, it has become the `syntax` directive
         if self._proxy:
             args |= dict.fromkeys(_PROXY_VARIABLES, self._proxy)
         return {
@@ -189,58 +238,29 @@ class DockerBuilder:
             "labels": {APP_LABEL: request.app},
         }
 
-    async def _require_image_access(self, request: BuildRequest, images: Iterable[str]) -> None:
-        for image in images:
-            try:
-                problem = find_image_access_problem(request.app, image, await self._inspect(image))
-            except ProviderRefused:
-                problem = f"{image} is not a valid image name."
-            if problem:
-                raise BuildFailed(
-                    f"The Dockerfile cannot use an image: {problem}",
-                    where=dockerfile_location(request),
-                    hint="Use the name of an image from a registry.",
-                    component=request.component,
-                )
-
-    async def _query_platform(self) -> tuple[str, str]:
-        async with connect_docker_engine(self._url) as engine:
-            version = await engine.query(lambda c: c.version())
-        return version["Os"], version["Arch"]
-
-    async def _pull_base_images(self, images: Iterable[str], log: BuildLog) -> None:
-        """Pull missing base images. BuildKit would query the registry at every build, without credentials.
-
-        A failed pull is ignored, because the image may belong to an unused stage.
-        """
-        for image in images:
-            if not await self.has_image(image):
-                log.add_message({"status": f"Pulling {image}"})
-                await self._try_pull(image)
-
-    async def _try_pull(self, image: str) -> None:
-        try:
-            async with connect_docker_engine(self._url) as engine:
-                await engine.query(lambda c: c.pull(image))
-        except ProviderUnavailable:
-            raise
-        except IarnetError:
-            return
-
-    async def _prepare_dockerfile(self, request: BuildRequest) -> tuple[AdaptedDockerfile, list[str]]:
-        build = request.build
-        if build.overlay:
-            return AdaptedDockerfile(build.dockerfile_inline or "", frozenset(), ()), ignore_all_except(
-                source for source, _ in build.overlay
-            )
+    async def _prepare_dockerfile(
+        self, request: BuildRequest, images: ImageResolver, platform: str
+    ) -> tuple[AdaptedDockerfile, list[str]]:
+        """Return the Dockerfile for the engine and the ignore patterns, once all of its images are checked."""
+        if request.build.overlay:
+            text = request.build.dockerfile_inline or ""
+            await images.check_built_image(overlay_base_image(request.build))
+            return AdaptedDockerfile(text), ignore_all_except(source for source, _ in request.build.overlay)
         tree = await self._sources.tree(request.app, request.tree)
         text, ignore = await asyncio.to_thread(_read_dockerfile, tree, request)
-        preamble = DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None
-        args = self._args | request.build.args
-        where, platform = dockerfile_location(request), await self._query_platform()
-        return adapt_dockerfile_for_engine(
-            text, where=where, args=args, base_images=self._base_images, preamble=preamble, platform=platform
-        ), ignore
+        options = DockerfileOptions(
+            where=dockerfile_location(request),
+            args=self._args | request.build.args,
+            base_images=self._base_images,
+            frontends=self._frontends,
+            preamble=DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None,
+            platform=platform,
+            downloads_image=downloads_image_name(request.app, request.image),
+        )
+        parsed = await asyncio.to_thread(read_dockerfile, text, options.where)
+        # The first pass finds the images. The second can use their environment variables in `ADD` URLs.
+        resolved = await images.resolve(await asyncio.to_thread(adapt_dockerfile_for_engine, parsed, options))
+        return await asyncio.to_thread(adapt_dockerfile_for_engine, parsed, replace(options, images=resolved)), ignore
 
     async def _write_context(
         self, request: BuildRequest, dockerfile: AdaptedDockerfile, ignore: list[str], context: IO[bytes]

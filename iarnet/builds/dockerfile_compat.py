@@ -1,42 +1,68 @@
-"""Rewriting of Dockerfiles for the BuildKit version built into an engine. Pure.
+"""Rewriting of Dockerfiles for the BuildKit built into an engine, so that it fetches nothing unchecked. Pure.
+
+Every image is written as the literal name that was checked, and a remote `ADD` source becomes a `COPY` from an image
+that holds the node's download (decision 0082).
 
 Engines from before 2023 support neither `--link`, which is only an optimization and is dropped, nor heredocs, so a
-`RUN` with a heredoc becomes an ordinary `RUN`. Variables in `FROM` are expanded here, so that the engine uses exactly
-the image that was checked. Everything else is unchanged, and the engine reports what it doesn't support.
+`RUN` with a heredoc becomes an ordinary `RUN`. The engine reports anything else that it doesn't support.
 """
 
 import csv
-import json
+import io
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
-from itertools import takewhile
-from typing import TYPE_CHECKING
+from collections import ChainMap
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, NamedTuple
 
+from iarnet.builds.dockerfile_syntax import (
+    INSTRUCTIONS,
+    MAX_WORD_LENGTH,
+    Dockerfile,
+    ExpansionTooLong,
+    expand_word,
+    format_heredocs,
+    format_instruction,
+)
 from iarnet.errors import BuildFailed
 from iarnet.models.image import is_locally_built
 from iarnet.runtime.dockerfile_parser import parse_dockerfile
+from iarnet.sources.base import RemoteSource
 
 if TYPE_CHECKING:
     from dockerfile import Command
 
-_DROPPED_FLAGS = {
-    # Builds get no secrets, so optional secret and SSH mounts are dropped.
-    "run": re.compile(r"(?<!\S)--mount=(?!\S*\brequired\b)\S*\btype=(?:secret|ssh)\b\S*\s*"),
-    "copy": re.compile(r"--link(?:=\w+)?(?=\s)\s*"),
-    "add": re.compile(r"--link(?:=\w+)?(?=\s)\s*"),
-    "healthcheck": re.compile(r"--start-interval=\S+\s*"),
-}
-# Every engine has a built-in Dockerfile frontend; dropping this directive avoids pulling one from a registry.
-_SYNTAX = re.compile(
-    r"#\s{0,9}syntax\s{0,9}=\s{0,9}(?:docker\.io/)?docker/dockerfile(?::1[.\d]{0,9})?\s{0,9}", re.IGNORECASE
-)
-_DIRECTIVE = re.compile(r"#\s{0,9}\w{1,20}\s{0,9}=")
-_VARIABLE = re.compile(r"\$(?:\{(?P<braced>\w+)(?:(?P<operator>:?[-+])(?P<word>[^}]{0,4096}+))?\}|(?P<plain>\w+))")
+FRONTEND_ARG = "BUILDKIT_SYNTAX"
+"""The build argument that overrides the `syntax` directive."""
+
+# Builds get no secrets, so optional secret and SSH mounts are dropped.
+_DROPPED_FLAG = re.compile(r"--link(?:=\w+)?|--mount=(?!.*\brequired\b).*\btype=(?:secret|ssh)\b.*")
+_START_INTERVAL = re.compile(r"--start-interval=\S+\s*")
+_STANDARD_FRONTENDS = ("docker/dockerfile", "docker/dockerfile-upstream")
+_STABLE_FRONTEND = re.compile(r"docker/dockerfile(?::1[.\d]{0,9}|:latest)?(?:@sha256:[0-9a-f]{64})?")
 _LITERAL_IMAGE = re.compile(r"[\w\[][\w.:/@\[\]-]*", re.ASCII)
-_LINE = re.compile(r"line (\d+)")
-# The maximum length of an image name, and the total size that nested ARG references may expand to.
-_MAX_LENGTH, _EXPANSION_BUDGET = 4096, 1 << 16
+_TAG_OR_DIGEST = re.compile(r"(?::[\w.-]+)?(?:@\w+:\w+)?$")
+_PLATFORM = re.compile(r"\w+(?:/\w+){0,2}", re.ASCII)
+_REMOTE_SOURCE = re.compile(r"[\w+.-]+://|[\w.-]+@[\w.-]+:")
+# No value of a variable turns these into a URL: a path with a directory, a heredoc, or a literal without a colon.
+_LOCAL_SOURCE = re.compile(r"(?:[\w.*-]*/|<<).*|[^$:\\`]*", re.DOTALL)
+_EXPANSION_BUDGET = 1 << 16
+"""The total size that the ARG values before the first FROM may expand to."""
+
+
+class ImageUse(NamedTuple):
+    """An image that a build reads. `platform`, such as `linux/arm64`, is empty for the engine's own."""
+
+    name: str
+    platform: str = ""
+
+
+@dataclass(frozen=True)
+class ResolvedImage:
+    """The reference to write for an image, and the environment variables that the image defines."""
+
+    reference: str
+    env: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -46,14 +72,18 @@ class AdaptedDockerfile:
     Attributes:
         text: The rewritten Dockerfile.
         declared: Names of the build arguments that it declares.
-        bases: Base images that the engine needs, with overrides applied.
-        copy_sources: Images that `COPY --from` and `RUN --mount` read, with overrides applied.
+        images: Images that `FROM`, `COPY --from` and `RUN --mount` name, with overrides applied.
+        stages: Names of its stages, in lowercase.
+        triggers: Its `ONBUILD` instructions that a later stage runs, without the keyword.
+        downloads: Remote `ADD` sources. The text copies source number N from directory `/N` of the downloads image.
     """
 
     text: str
-    declared: frozenset[str]
-    bases: tuple[str, ...]
-    copy_sources: tuple[str, ...] = ()
+    declared: frozenset[str] = frozenset()
+    images: tuple[ImageUse, ...] = ()
+    stages: frozenset[str] = frozenset()
+    triggers: tuple[str, ...] = ()
+    downloads: tuple[RemoteSource, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -70,45 +100,78 @@ class DockerfileStagePreamble:
         return f"COPY {self.file} {self.target}\n{args}" if copy else args
 
 
-def adapt_dockerfile_for_engine(
-    text: str,
-    *,
-    where: str,
-    args: Mapping[str, str],
-    base_images: Mapping[str, str],
-    preamble: DockerfileStagePreamble | None = None,
-    platform: tuple[str, str] = ("linux", "amd64"),
-) -> AdaptedDockerfile:
-    """Rewrite a Dockerfile for the engine, apply base image overrides and start each stage with `preamble`.
+@dataclass(frozen=True)
+class DockerfileOptions:
+    """Settings and facts about the engine for rewriting a Dockerfile.
 
-    `platform` is the engine's operating system and architecture, which define variables such as `TARGETARCH`.
+    Attributes:
+        where: The Dockerfile's location, for errors.
+        args: Build arguments.
+        base_images: Base image overrides; see `override_base_image`.
+        frontends: Allowed frontend images besides Docker's own. A name without a tag allows every tag.
+        preamble: Inserted at the start of each stage.
+        platform: The engine's operating system and architecture, which define variables such as `TARGETARCH`.
+        images: The images that have been resolved. Any other is written as it is named.
+        downloads_image: The image that will hold the remote `ADD` sources.
+    """
+
+    where: str
+    args: Mapping[str, str] = field(default_factory=dict)
+    base_images: Mapping[str, str] = field(default_factory=dict)
+    frontends: Collection[str] = ()
+    preamble: DockerfileStagePreamble | None = None
+    platform: str = "linux/amd64"
+    images: Mapping[ImageUse, ResolvedImage] = field(default_factory=dict)
+    downloads_image: str = "downloads"
+
+
+def adapt_dockerfile_for_engine(dockerfile: Dockerfile, options: DockerfileOptions) -> AdaptedDockerfile:
+    """Rewrite a Dockerfile for the engine. Instructions keep their line numbers, unless one becomes several.
 
     Raises:
-        BuildFailed: The Dockerfile is invalid, exceeds a limit or uses another application's image.
+        BuildFailed: The Dockerfile is invalid or ambiguous, exceeds a limit, or uses a frontend that is not allowed
+            or another application's image.
     """
-    adapter = _Adapter(where, args, base_images, preamble, platform)
-    lines = _without_syntax(text.splitlines())
-    for command in _parse(text, where):
-        first, last = command.start_line - 1, command.end_line
-        raw = "\n".join(lines[first:last])
-        new = adapter.adapt(command, raw)
-        if new != raw:
-            # Keep the number of list elements, so that later line numbers stay valid.
-            changed = new.split("\n")
-            lines[first:last] = changed if len(changed) == last - first else [new, *[""] * (last - first - 1)]
-    return AdaptedDockerfile(
-        "\n".join(lines) + "\n",
-        frozenset(adapter.declared),
-        tuple(dict.fromkeys(adapter.bases)),
-        adapter.copy_sources,
-    )
+    frontend = _select_frontend(options.args.get(FRONTEND_ARG) or dockerfile.frontend, options)
+    is_custom = bool(frontend) and _repository(frontend) not in _STANDARD_FRONTENDS
+    adapter = _Adapter(dockerfile, options)
+    lines = [f"# syntax={frontend}"] if frontend else []
+    lines += ["# escape=`"] if dockerfile.escape == "`" else []
+    for command in dockerfile.commands:
+        if not is_custom and not (command.cmd.isascii() and command.cmd.upper() in INSTRUCTIONS):
+            raise BuildFailed(
+                f"The Dockerfile has an unknown instruction: {command.cmd[:40]}",
+                where=f"{options.where}:{command.start_line}",
+                hint="Check its spelling, and the line continuation or heredoc before it.",
+            )
+        lines += [""] * (command.start_line - 1 - len(lines))
+        lines += adapter.adapt(command).split("\n")
+    return adapter.result("\n".join(lines) + "\n")
 
 
-def _without_syntax(lines: list[str]) -> list[str]:
-    """Remove the `syntax` directive, keeping other directives at the top and line numbers unchanged."""
-    top = list(takewhile(_DIRECTIVE.match, lines))
-    directives = [line for line in top if not _SYNTAX.fullmatch(line)]
-    return [*directives, *[""] * (len(top) - len(directives)), *lines[len(top) :]]
+def list_trigger_images(trigger: str, stages: Collection[str]) -> list[str]:
+    """Return the images that an `ONBUILD` instruction reads. The engine runs it as it is, so it can't be rewritten.
+
+    Raises:
+        ValueError: The instruction may fetch a URL, or engines may read it differently.
+    """
+    commands = parse_dockerfile(trigger) if "\n" not in trigger else ()
+    if len(commands) != 1 or not commands[0].cmd.isascii():
+        raise ValueError("it is not a single line")
+    command, keyword = commands[0], commands[0].cmd.upper()
+    if command.flags and re.search(r"[\\`]", trigger.partition(command.value[0] if command.value else "\n")[0]):
+        raise ValueError("an option contains an escape character")
+    if keyword == "ADD" and not all(map(_LOCAL_SOURCE.fullmatch, command.value[:-1])):
+        raise ValueError("it adds a URL, or a variable that may hold one")
+    names: list[str] = []
+
+    def record(name: str) -> str:
+        names.append(name)
+        return name
+
+    for flag in command.flags:
+        _replace_image_in_flag(flag, stages, record)
+    return names
 
 
 def override_base_image(image: str, base_images: Mapping[str, str]) -> str:
@@ -121,164 +184,254 @@ def override_base_image(image: str, base_images: Mapping[str, str]) -> str:
     return f"{replacement}{colon}{tag}" if replacement else image
 
 
-def _parse(text: str, where: str) -> tuple["Command", ...]:
-    try:
-        commands = parse_dockerfile(text)
-    except ValueError as error:
-        line = _LINE.search(str(error))
-        location = f"{where}:{line[1]}" if line else where
-        raise BuildFailed(
-            f"The Dockerfile can't be parsed: {error}", where=location, hint="Fix the syntax error on that line."
-        ) from error
-    if not any(command.cmd.lower() == "from" for command in commands):
-        raise BuildFailed("The Dockerfile has no FROM instruction.", where=where, hint="Start it with FROM.")
-    return commands
+def _select_frontend(image: str, options: DockerfileOptions) -> str:
+    """Return the frontend that the engine must fetch, or "" if its built-in one will do."""
+    if not image or _STABLE_FRONTEND.fullmatch(_short_name(image)):
+        return ""
+    allowed = {*_STANDARD_FRONTENDS, *map(_short_name, options.frontends)}
+    if _LITERAL_IMAGE.fullmatch(image) and not allowed.isdisjoint((_short_name(image), _repository(image))):
+        return image
+    raise BuildFailed(
+        f"The Dockerfile frontend {image[:200]} is not allowed. A frontend can read every image on the engine.",
+        where=f"{options.where}:1",
+        hint="Use `# syntax=docker/dockerfile:1`, or add the frontend to builds.frontends if you trust it.",
+    )
+
+
+@dataclass
+class _Stage:
+    """A stage's `ONBUILD` instructions, and its variables, which serve only to expand `ADD` sources."""
+
+    env: dict[str, str]
+    args: dict[str, str] = field(default_factory=dict)
+    triggers: list[str] = field(default_factory=list)
 
 
 class _Adapter:
     """Rewrites the instructions of one Dockerfile in order, tracking its arguments and stages."""
 
-    def __init__(
-        self,
-        where: str,
-        args: Mapping[str, str],
-        base_images: Mapping[str, str],
-        preamble: DockerfileStagePreamble | None,
-        platform: tuple[str, str],
-    ) -> None:
-        self._where, self._args, self._base_images, self._preamble = where, args, base_images, preamble
-        values = {"OS": platform[0], "ARCH": platform[1], "PLATFORM": "/".join(platform)}
+    def __init__(self, dockerfile: Dockerfile, options: DockerfileOptions) -> None:
+        self._options, self._escape, self._where = options, dockerfile.escape, options.where
+        system, _, architecture = options.platform.partition("/")
+        values = {"OS": system, "ARCH": architecture, "PLATFORM": options.platform}
         self._global_args = {side + name: value for side in ("BUILD", "TARGET") for name, value in values.items()}
-        self._sources: dict[str, str] = {}
-        self._expansion_budget, self._line = _EXPANSION_BUDGET, 0
-        self._stages: set[str] = set()
-        self.declared: set[str] = set()
-        self.bases: list[str] = []
+        # `--from` may also name a later stage.
+        self._stage_names = frozenset(filter(None, map(_stage_name, dockerfile.commands)))
+        self._stages: dict[str, _Stage] = {}
+        self._stage: _Stage | None = None
+        self._declared: set[str] = set()
+        self._images: list[ImageUse] = []
+        self._triggers: list[str] = []
+        self._downloads: list[RemoteSource] = []
 
-    @property
-    def copy_sources(self) -> tuple[str, ...]:
-        """The images that `--from` options name. Such an option may also name a later stage."""
-        return tuple(image for name, image in self._sources.items() if name and name.lower() not in self._stages)
+    def result(self, text: str) -> AdaptedDockerfile:
+        images, triggers = tuple(dict.fromkeys(self._images)), tuple(dict.fromkeys(self._triggers))
+        return AdaptedDockerfile(
+            text, frozenset(self._declared), images, self._stage_names, triggers, tuple(self._downloads)
+        )
 
-    def adapt(self, command: "Command", raw: str) -> str:
-        kind, self._line = command.cmd.lower(), command.start_line
-        text = _DROPPED_FLAGS[kind].sub("", raw) if kind in _DROPPED_FLAGS else raw
-        if kind == "arg":
-            self._declare(command.value)
-        elif kind == "from":
-            return self._stage(command, text)
-        elif kind == "copy":
-            return self._copy(command.flags, text)
-        elif kind == "run":
-            if any(len(flag) > _MAX_LENGTH for flag in command.flags):
-                raise BuildFailed(
-                    "A RUN option is too long.", where=f"{self._where}:{self._line}", hint="Shorten it."
-                )
-            for image in _mount_sources(command.flags):
-                text = text.replace(f"from={image}", f"from={self._source(image)}")
-            return _inline_heredoc(command, text) if command.heredocs else text
-        elif kind == "onbuild":  # a later build would run this instruction unchecked
-            for word in re.split(r"[\s=,]+", re.sub(r"[\"'\\]", "", command.original)):
-                self._base(word)
-        return text
+    def adapt(self, command: "Command") -> str:
+        keyword, self._where = command.cmd.upper(), f"{self._options.where}:{command.start_line}"
+        try:
+            if keyword == "RUN" and _is_shell_heredoc(command):
+                script = ("/bin/sh", "-c", command.heredocs[0].content)
+                return format_instruction(keyword, self._flags(command), script, as_json=True)
+            text = self._rewrite(keyword, command)
+            if any(line.rstrip().endswith(self._escape) for line in text.split("\n")):
+                raise ValueError("it ends with the escape character")
+            return text + format_heredocs(command, self._escape)
+        except ExpansionTooLong:
+            raise BuildFailed(
+                f"The variables in {keyword} expand to a value that is too long.",
+                where=self._where,
+                hint=f"Keep their values under {MAX_WORD_LENGTH:,} characters.",
+            ) from None
+        except ValueError as error:
+            raise BuildFailed(
+                f"The {keyword} instruction is not supported: {error}.",
+                where=self._where,
+                hint="Rewrite the instruction without it.",
+            ) from error
+
+    def _rewrite(self, keyword: str, command: "Command") -> str:
+        line: str = command.original.partition("\n")[0].strip()
+        match keyword:
+            case "FROM":
+                return self._start_stage(command)
+            case "ADD":
+                return self._add(command)
+            case "COPY" | "RUN":
+                return format_instruction(keyword, self._flags(command), command.value, as_json=command.json)
+            case "HEALTHCHECK":
+                return _START_INTERVAL.sub("", line)
+            case "ARG":
+                self._declare(command.value)
+            case "ENV" if self._stage:
+                pairs = zip(command.value[::2], command.value[1::2], strict=False)
+                self._stage.env |= {name: self._expand_in_stage(value) for name, value in pairs}
+            case "ONBUILD" if self._stage:
+                trigger = command.original.strip()[len(keyword) :].strip()
+                for image in list_trigger_images(trigger, self._stage_names):
+                    self._reject_built_image(image)
+                self._stage.triggers.append(trigger)
+        return line
 
     def _declare(self, words: tuple[str, ...]) -> None:
         for name, has_default, default in (word.partition("=") for word in words):
-            self.declared.add(name)
-            if self._stages:
-                continue
-            if name in self._args:
-                self._global_args[name] = self._args[name]
+            self._declared.add(name)
+            values = self._stage.args if self._stage else self._global_args
+            if name in self._options.args:
+                values[name] = self._options.args[name]
             elif has_default:
-                self._global_args[name] = self._expand(default.strip("\"'"))
+                values[name] = self._expand_in_stage(default) if self._stage else self._expand_globally(default)
+            elif name in self._global_args:
+                values[name] = self._global_args[name]
+        if not self._stage and sum(map(len, self._global_args.values())) > _EXPANSION_BUDGET:
+            raise ExpansionTooLong
 
-    def _stage(self, command: "Command", text: str) -> str:
-        words: tuple[str, ...] = command.value or ("",)
-        image = self._expand(re.sub("[\"']", "", words[0]))
-        if any(re.search(r"[\s\"'\\]", flag) for flag in command.flags):  # written back, it could change the image
+    def _start_stage(self, command: "Command") -> str:
+        name, *rest = command.value or ("",)
+        name, platform = self._expand_globally(name), self._platform(command.flags)
+        if not _LITERAL_IMAGE.fullmatch(name):
             raise BuildFailed(
-                "A FROM option contains whitespace, a quote or a backslash.",
-                where=f"{self._where}:{self._line}",
-                hint="Remove it.",
-            )
-        if not _LITERAL_IMAGE.fullmatch(image):
-            raise BuildFailed(
-                f"FROM expands to {image[:100]!r}, which is not an image name.",
-                where=f"{self._where}:{self._line}",
+                f"FROM expands to {name[:100]!r}, which is not an image name.",
+                where=self._where,
                 hint="Give each variable a value, and use only $NAME, ${NAME:-default} or ${NAME:+value}, unnested.",
             )
-        is_external = image.lower() not in self._stages and image != "scratch"
-        if is_external:
-            image = self._base(image)
-            self.bases.append(image)
-        if image != words[0]:
-            text = " ".join(("FROM", *command.flags, image, *words[1:]))
-        named = len(words) == 3 and words[1].lower() == "as"
-        self._stages.add(words[2].lower() if named else f"#{len(self._stages)}")
-        return f"{text}\n{self._preamble.text(copy=is_external)}" if self._preamble else text
+        parent = self._stages.get(name.lower())
+        if parent:
+            self._stage = _Stage(dict(parent.env), dict(parent.args))
+            self._triggers += parent.triggers
+        else:
+            image = self._use_image(name, platform)
+            name, self._stage = image.reference, _Stage(dict(image.env))
+        self._stages[_stage_name(command)] = self._stage
+        text = format_instruction(
+            "FROM", [f"--platform={platform}"] if platform else [], [name, *rest], as_json=False
+        )
+        preamble = self._options.preamble
+        return f"{text}\n{preamble.text(copy=not parent and name != 'scratch')}" if preamble else text
 
-    def _copy(self, flags: tuple[str, ...], text: str) -> str:
-        source = next((flag.partition("=")[2] for flag in flags if flag.startswith("--from=")), "")
-        return text.replace(f"--from={source}", f"--from={self._source(source)}", 1) if source else text
+    def _platform(self, flags: tuple[str, ...]) -> str:
+        """Return the platform that the options of `FROM` select, or "" for the engine's own."""
+        if not flags:
+            return ""
+        option, _, value = flags[0].partition("=")
+        platform = self._expand_globally(value) or self._options.platform
+        if len(flags) > 1 or option != "--platform" or not _PLATFORM.fullmatch(platform):
+            raise ValueError("its only valid option is --platform=OS/ARCHITECTURE")
+        platform = (platform if "/" in platform or platform == "linux" else f"linux/{platform}").lower()
+        return "" if platform in (self._options.platform, "linux") else platform
 
-    def _source(self, name: str) -> str:
-        """Resolve a `--from` value, which is a stage or an image."""
-        if name.isdigit() or name.lower() in self._stages:
-            return name
-        self._sources[name] = self._base(name)
-        return self._sources[name]
+    def _add(self, command: "Command") -> str:
+        """Return an `ADD` for each run of local sources, and a `COPY` for each remote one."""
+        flags, (*words, target) = self._flags(command), command.value or ("",)
+        values = [self._expand_in_stage(word) for word in words]
+        # The engine expands a local source itself. The prefix keeps it local even if the engine gets another value.
+        paths = [word if _LOCAL_SOURCE.fullmatch(word) else f"./{word}" for word in words]
+        if not any(map(_REMOTE_SOURCE.match, values)):
+            return format_instruction("ADD", flags, [*paths, target], as_json=command.json)
+        if command.heredocs:
+            raise ValueError("it has both a heredoc and a URL")
+        return "\n".join(
+            self._copy_download(value, flags, target)
+            if _REMOTE_SOURCE.match(value)
+            else format_instruction("ADD", flags, [path, target], as_json=True)
+            for value, path in zip(values, paths, strict=True)
+        )
 
-    def _base(self, image: str) -> str:
+    def _copy_download(self, url: str, flags: Sequence[str], target: str) -> str:
+        options = {name: value for name, _, value in (flag.partition("=") for flag in flags)}
+        if "${" in url:
+            raise ValueError("its URL has a variable other than $NAME, ${NAME:-default} or ${NAME:+value}")
+        for name, value in options.items():
+            is_default = name in ("--keep-git-dir", "--unpack") and value == "false"
+            if not is_default and name not in ("--checksum", "--chown", "--chmod", "--exclude"):
+                raise ValueError(f"it uses {name[:40]} with a URL")
+        source = RemoteSource(url, self._expand_in_stage(options.get("--checksum", "")))
+        if source not in self._downloads:
+            self._downloads.append(source)
+        path = f"/{self._downloads.index(source)}/{'' if source.is_git else '*'}"
+        kept = [flag for flag in flags if flag.startswith(("--chown", "--chmod", "--exclude"))]
+        return format_instruction(
+            "COPY", [f"--from={self._options.downloads_image}", *kept], [path, target], as_json=True
+        )
+
+    def _flags(self, command: "Command") -> list[str]:
+        return [
+            _replace_image_in_flag(flag, self._stage_names, lambda name: self._use_image(name).reference)
+            for flag in command.flags
+            if len(flag) > MAX_WORD_LENGTH or not _DROPPED_FLAG.fullmatch(flag)
+        ]
+
+    def _use_image(self, name: str, platform: str = "") -> ResolvedImage:
+        if name == "scratch":
+            return ResolvedImage(name)
+        self._reject_built_image(name)
+        use = ImageUse(override_base_image(name, self._options.base_images), platform)
+        self._images.append(use)
+        return self._options.images.get(use, ResolvedImage(use.name))
+
+    def _reject_built_image(self, image: str) -> None:
         if is_locally_built(image):
             raise BuildFailed(
                 f"The Dockerfile uses {image}, which was built for an application and is private to it.",
                 where=self._where,
                 hint="Use an image from a registry.",
             )
-        return override_base_image(image, self._base_images)
 
-    def _expand(self, text: str) -> str:
-        """Expand ARG references within a size budget; nested references could otherwise exhaust memory."""
+    def _expand_globally(self, word: str) -> str:
+        return expand_word(word, self._global_args, self._escape)
 
-        def value(match: re.Match[str]) -> str:
-            current, operator = self._global_args.get(match["braced"] or match["plain"]), match["operator"] or ""
-            is_set = bool(current) if operator.startswith(":") else current is not None
-            if operator.endswith("+"):
-                expansion = _VARIABLE.sub(value, match["word"]) if is_set else ""
-            else:
-                expansion = (current or "") if is_set else _VARIABLE.sub(value, match["word"] or "")
-            self._expansion_budget -= len(expansion)
-            if self._expansion_budget < 0:
-                raise self._too_long_error()
-            return expansion
-
-        result = _VARIABLE.sub(value, text)
-        if len(result) > _MAX_LENGTH:
-            raise self._too_long_error()
-        return result
-
-    def _too_long_error(self) -> BuildFailed:
-        return BuildFailed(
-            "The ARG values before the first FROM expand to an image name that is too long.",
-            where=f"{self._where}:{self._line}",
-            hint=f"Keep their default values under {_MAX_LENGTH:,} characters.",
-        )
+    def _expand_in_stage(self, word: str) -> str:
+        """Expand a word in the current stage. A value that is too long for a URL counts as empty."""
+        try:
+            return expand_word(word, ChainMap(self._stage.env, self._stage.args) if self._stage else {}, self._escape)
+        except ExpansionTooLong:
+            return ""
 
 
-def _mount_sources(flags: tuple[str, ...]) -> set[str]:
-    """Return the images and stages that a step mounts, parsed as BuildKit does: CSV with case-insensitive keys."""
-    mounts = [flag.partition("=")[2] for flag in flags if flag.startswith("--mount=")]
-    fields = [field.partition("=") for line in csv.reader(mounts) for field in line]
-    return {value for name, _, value in fields if name.strip().lower() == "from"}
+def _replace_image_in_flag(flag: str, stages: Collection[str], replace: Callable[[str], str]) -> str:
+    """Apply `replace` to the image that a `--from` or `--mount` option names. Raises `ValueError`."""
+
+    def resolve(name: str) -> str:
+        if name and not _LITERAL_IMAGE.fullmatch(name):
+            raise ValueError(f"{name[:100]!r} is neither a stage nor an image name")
+        return name if name in ("", "scratch") or name.lower() in stages else replace(name)
+
+    if len(flag) > MAX_WORD_LENGTH:
+        raise ValueError("an option is too long")
+    option, _, value = flag.partition("=")
+    if option == "--from":
+        return flag if value.isascii() and value.isdigit() else f"--from={resolve(value)}"
+    if option != "--mount":
+        return flag
+    # As BuildKit parses it: CSV with case-insensitive keys.
+    try:
+        fields = [each.partition("=") for each in next(csv.reader([value], strict=True))]
+    except csv.Error as error:
+        raise ValueError("a mount is malformed") from error
+    row = io.StringIO()
+    csv.writer(row, lineterminator="").writerow(
+        key + equals + (resolve(text) if key.strip().lower() == "from" else text) for key, equals, text in fields
+    )
+    return f"--mount={row.getvalue()}"
 
 
-def _inline_heredoc(command: "Command", raw: str) -> str:
-    content = command.heredocs[0].content
-    flags = " ".join(["RUN", *command.flags])
-    only_heredoc = len(command.heredocs) == 1 and re.fullmatch(r"<<-?\s*[\"']?\w+[\"']?", " ".join(command.value))
-    if not only_heredoc or content.startswith("#!"):
-        return raw
-    return f"{flags} {json.dumps(['/bin/sh', '-c', content])}"
+def _stage_name(command: "Command") -> str:
+    words = command.value
+    is_named = command.cmd.upper() == "FROM" and len(words) == 3 and words[1].lower() == "as"
+    return words[2].lower() if is_named else ""
+
+
+def _is_shell_heredoc(command: "Command") -> bool:
+    """Return whether the instruction is nothing but one heredoc for the default shell."""
+    is_alone = len(command.heredocs) == 1 and re.fullmatch(r"<<-?\s*[\"']?\w+[\"']?", " ".join(command.value))
+    return bool(is_alone) and not command.heredocs[0].content.startswith("#!")
+
+
+def _repository(image: str) -> str:
+    return _TAG_OR_DIGEST.sub("", _short_name(image)[:MAX_WORD_LENGTH], count=1)
 
 
 def _short_name(image: str) -> str:

@@ -1,6 +1,7 @@
 """Errors and hints for failed builds."""
 
 import re
+from collections.abc import Mapping
 
 from iarnet.builds.build_log import BuildLog
 from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable
@@ -35,24 +36,19 @@ _HINTS = (
     (r"\bcode: 127|not found", "The step runs a command that is not in the base image."),
 )
 _LINE = re.compile(r"parse error (?:on )?line (\d+)")
-_NO_IMAGE = re.compile(
-    r"pull access denied|manifest (for .* )?(unknown|not found)|repository does not exist|no such host|dial tcp"
-    r"|not found: manifest|toomanyrequests|Client\.Timeout|unauthorized|invalid reference format|lookup .* on ",
-)
 
 
-def build_failed_error(request: BuildRequest, build_log: BuildLog, bases: tuple[str, ...]) -> IarnetError:
-    """Return the error for a failed build: `ImageUnavailable` for a missing base image, else `BuildFailed`."""
+def build_failed_error(
+    request: BuildRequest, build_log: BuildLog, unavailable: Mapping[str, tuple[str, str]]
+) -> IarnetError:
+    """Return the error for a failed build: `ImageUnavailable` for a missing base image, else `BuildFailed`.
+
+    `unavailable` maps the placeholder of each image that could not be pulled to its name and the reason.
+    """
     log, where = build_log.finish(), dockerfile_location(request)
-    if build_log.instruction == "FROM" and _NO_IMAGE.search(build_log.error):
-        image = next((base for base in bases if base in build_log.step), build_log.step.split()[-1])
-        return ImageUnavailable(
-            f"Pulling base image {image} of {request.component} failed: {build_log.error}",
-            where=where,
-            hint="Check the image name, load the image on the engine, or set a replacement in builds.base_images.",
-            component=request.component,
-            log=log,
-        )
+    for placeholder, (image, reason) in unavailable.items():
+        if build_log.instruction not in ("RUN", "COPY") and placeholder in f"{build_log.step} {build_log.error}":
+            return base_image_error(request, image, reason, log)
     if not build_log.step or _LINE.search(build_log.error):
         return build_rejected_error(request, build_log.error, log)
     step = build_log.step.removeprefix("Step ")
@@ -60,6 +56,18 @@ def build_failed_error(request: BuildRequest, build_log: BuildLog, bases: tuple[
         f"The build of {request.component} failed at step {step}: {build_log.error}",
         where=where,
         hint=_hint("\n".join((build_log.error, *log))),
+        component=request.component,
+        log=log,
+    )
+
+
+def base_image_error(request: BuildRequest, image: str, reason: str, log: tuple[str, ...] = ()) -> ImageUnavailable:
+    """Return the error for an image that a build needs and that could not be pulled."""
+    return ImageUnavailable(
+        f"Pulling base image {image} of {request.component} failed: {reason}",
+        where=dockerfile_location(request),
+        hint="Check the image name, load the image on the engine, or set a replacement in builds.base_images. If "
+        "only the engine can resolve the registry's host, add it to builds.allowed_hosts.",
         component=request.component,
         log=log,
     )

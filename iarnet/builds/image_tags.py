@@ -28,6 +28,11 @@ def _overlay_fingerprint(tree: SourceTree, path: str) -> bytes:
     return b"\0" + tree.subtree(path).hash.encode()
 
 
+def downloads_image_name(app: str, image: str) -> str:
+    """Return the name of the temporary image that holds the remote `ADD` sources for the build of `image`."""
+    return f"iarnet/{app}:{compute_hash(image, 'downloads')}"
+
+
 def image_name(
     app: str,
     content: str,

@@ -110,6 +110,12 @@ def _validate_database_url(text: str) -> str:
     return text
 
 
+def _validate_host(text: str) -> str:
+    if not re.fullmatch(r"(?:\[[0-9a-fA-F:.]+\]|[A-Za-z0-9._-]+)(?::\d{1,5})?", text, re.ASCII):
+        raise ValueError("must be a host with an optional port, such as registry.internal:5000")
+    return text
+
+
 def _expand_user(path: Path) -> Path:
     return path.expanduser()
 
@@ -360,6 +366,12 @@ class BuildSettings(Value):
 
     network: str = Field(
         default="", description="network for build steps: a name, `host` or `none`; empty uses the engine's default"
+    )
+    allowed_hosts: tuple[Annotated[str, AfterValidator(_validate_host)], ...] = Field(
+        default=(), description="private hosts (`host` or `host:port`) allowed in `ADD` URLs and as image registries"
+    )
+    frontends: tuple[str, ...] = Field(
+        default=(), description="images allowed in `# syntax=` besides `docker/dockerfile`; they are fully trusted"
     )
     args: dict[str, str] = Field(default={}, description="build arguments for every build")
     base_images: dict[str, str] = Field(default={}, description="mapping from a base image to its replacement")

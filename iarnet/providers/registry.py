@@ -15,6 +15,7 @@ from iarnet.models.resources import ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, SecretReader
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
+from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 
 
 def default_docker_sockets(home: Path, uid: int) -> tuple[str, ...]:
@@ -36,6 +37,8 @@ class DockerOptions:
     """Whether a gateway runs on this machine."""
     gateway_image: GatewayImage | None = None
     """Base image of the gateway containers on remote engines; None disables them."""
+    allowlist: HostAllowlist = NO_PRIVATE_HOSTS
+    """The private registries from which applications' images may be pulled."""
 
 
 class ProviderRegistry:
@@ -187,6 +190,7 @@ class ProviderRegistry:
             concurrency=self._docker.concurrency,
             gateway=self._docker.gateway and info.id == self._docker.local_id,
             gateway_image=gateway_image,
+            allowlist=self._docker.allowlist,
         )
 
 

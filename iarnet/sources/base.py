@@ -1,7 +1,9 @@
 """Interfaces for fetching repositories and reading their file trees."""
 
+import re
 from collections.abc import AsyncIterator, Sequence
-from typing import Protocol
+from dataclasses import dataclass
+from typing import IO, Protocol
 
 from iarnet.models.source import GitSource, SourceSnapshot
 
@@ -60,4 +62,42 @@ class SourceStore(Protocol):
 
     async def delete_app_sources(self, app: str) -> None:
         """Delete everything that was fetched for an application."""
+        ...
+
+
+@dataclass(frozen=True)
+class RemoteSource:
+    """A file or Git repository that a Dockerfile adds by URL.
+
+    A repository's URL may end with `#ref` or `#ref:directory`. `checksum` is empty, `algorithm:hex` for a file, or
+    the beginning of a repository's commit.
+    """
+
+    url: str
+    checksum: str = ""
+
+    @property
+    def is_git(self) -> bool:
+        """Whether the URL names a Git repository."""
+        return self.url.partition("#")[0].endswith(".git")
+
+    @property
+    def label(self) -> str:
+        """The URL without the parts that may hold a credential."""
+        return re.sub(r"(?<=//)[^/]*@", "", self.url.partition("?")[0])[:200]
+
+
+class Downloader(Protocol):
+    """Downloads remote sources on the node, under its rules for hosts, sizes and time."""
+
+    async def download(self, sources: Sequence[RemoteSource], target: IO[bytes], *, mtime: float) -> None:
+        """Write a tar archive with source number N in directory `N`: a single file, or a repository's tree.
+
+        `mtime` is the modification time, in Unix seconds, of files that have none of their own.
+
+        Raises:
+            InvalidUrl: A URL or a redirect is not allowed.
+            InvalidInput: A checksum doesn't match.
+            SourceError: A download failed or exceeds a limit.
+        """
         ...

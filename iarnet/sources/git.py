@@ -23,6 +23,7 @@ from iarnet.errors import (
 from iarnet.models.base import AppName
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.observability.tracing import trace_methods
+from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.fetch_rollback import GitFetchRollback
 from iarnet.sources.git_env import GitExecutableConfig, build_git_env
@@ -64,6 +65,7 @@ class GitSourceStore:
 
     Args:
         directory: Holds the repositories. Nothing else may use it.
+        allowlist: The only private hosts to allow, whatever `allow_private_hosts` is.
         protected_directories: Directories that submodules must not refer to, in addition to `directory`.
         recall: Finds trees that another worker imported, which are then fetched on first read.
         ca_bundle: CA certificates for HTTPS.
@@ -80,6 +82,7 @@ class GitSourceStore:
         allow_file: bool = False,
         allow_http: bool = False,
         allow_private_hosts: bool = False,
+        allowlist: HostAllowlist | None = None,
         protected_directories: tuple[Path, ...] = (),
         limits: GitFetchLimits | None = None,
         secrets: SecretStore | None = None,
@@ -96,7 +99,7 @@ class GitSourceStore:
         self._program = GitExecutableConfig(_find_program(git), shutil.which(ssh) or "", home, ca_bundle, proxy)
         self._remotes = GitRemoteConnector(
             self._program,
-            GitUrlPolicy(allow_file, allow_http, allow_private_hosts),
+            GitUrlPolicy(allow_file, allow_http, allow_private_hosts, allowlist),
             keys,
             secrets,
             (self._directory, *protected_directories),

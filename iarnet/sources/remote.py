@@ -12,6 +12,13 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from iarnet.errors import IarnetError, InvalidInput, InvalidUrl, PrerequisiteMissing, RepositoryNotFound, SourceError
+from iarnet.runtime.ssrf_guard import (
+    GIT_HINT,
+    HostAllowlist,
+    is_public_address,
+    reject_private_addresses,
+    resolve_host_addresses,
+)
 from iarnet.secrets.base import SecretStore, credential_secret_name
 from iarnet.sources.git_env import (
     GitConfig,
@@ -26,7 +33,6 @@ from iarnet.sources.git_errors import (
     is_unknown_git_object_error,
     not_a_repository_error,
 )
-from iarnet.sources.ssrf_guard import is_public_address, reject_private_addresses, resolve_repository_host
 from iarnet.sources.subprocess_runner import ProcessResult, run_process
 from iarnet.sources.url import RepositoryUrl, parse_repository_url
 
@@ -39,11 +45,15 @@ _REPOSITORY_SUFFIXES = ("", "/.git", ".git", ".git/.git")
 
 @dataclass(frozen=True)
 class GitUrlPolicy:
-    """Which repository URLs are allowed in addition to HTTPS and SSH on public hosts."""
+    """Which repository URLs are allowed in addition to HTTPS and SSH on public hosts.
+
+    `allowlist` replaces `private_hosts` for repositories that a Dockerfile names.
+    """
 
     file: bool = False
     http: bool = False
     private_hosts: bool = False
+    allowlist: HostAllowlist | None = None
 
 
 @dataclass
@@ -86,12 +96,15 @@ class GitRemoteConnector:
         """Resolve and check the URL's host. The result is empty for local paths and proxied URLs."""
         if url.scheme == "file":
             return ()
+        allowlist = self.policy.allowlist
+        is_allowed = allowlist.allows(url.host, url.port) if allowlist else self.policy.private_hosts
+        hint = allowlist.hint(url.host, url.port) if allowlist else GIT_HINT
         if self.program.proxy and url.scheme != "ssh":
             # The proxy resolves and vets hostnames. IP literals are still checked here.
             with contextlib.suppress(ValueError):
-                reject_private_addresses(url.host, () if self.policy.private_hosts else (url.host,))
+                reject_private_addresses(url.host, () if is_allowed else (url.host,), hint)
             return ()
-        addresses = await resolve_repository_host(url.host, url.port, allow_private=self.policy.private_hosts)
+        addresses = await resolve_host_addresses(url.host, url.port, allow_private=is_allowed, hint=hint)
         if self.parent and _are_public(self.parent.addresses) and not _are_public(addresses):
             raise InvalidUrl(
                 f"A repository on a public host cannot refer to the private host {url.host}.",

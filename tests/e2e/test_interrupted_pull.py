@@ -13,7 +13,7 @@ import pytest
 
 from tests.e2e.busybox import application, worker
 from tests.e2e.error_assertions import expect_cli_error
-from tests.e2e.harness import NodeProcess
+from tests.e2e.harness import run_node
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
 
@@ -47,8 +47,11 @@ def run_flaky_registry(broken_pulls: int) -> Iterator[str]:
             server.shutdown()
 
 
-def test_pull_is_repeated_until_the_registry_answers(running: NodeProcess, repositories: Path) -> None:
-    with run_flaky_registry(broken_pulls=3) as registry:
+def test_pull_is_repeated_until_the_registry_answers(tmp_path: Path, docker_url: str, repositories: Path) -> None:
+    with (
+        run_flaky_registry(broken_pulls=3) as registry,
+        run_node(tmp_path / "node", docker_url, IARNET_BUILDS__ALLOWED_HOSTS=registry) as running,
+    ):
         source = application(repositories / "flaky", worker("idle", image=f"{registry}/idle:1"))
         error = expect_cli_error(running, "deploy", source.url, "--name", "flaky", code="ImageUnavailable", status=1)
     assert "answered at last" in error["message"]

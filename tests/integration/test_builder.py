@@ -23,6 +23,8 @@ from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable, ProviderRe
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
+from iarnet.sources.base import Downloader
+from iarnet.sources.downloads import SourceDownloader
 from iarnet.sources.git import GitSourceStore
 from tests.conftest import skip_missing
 from tests.contract.provider_harness import docker_harness, instance_spec
@@ -32,6 +34,7 @@ pytestmark = pytest.mark.docker
 HOST = os.environ.get("DOCKER_HOST", "unix:///var/run/docker.sock")
 BASE = "busybox:stable"
 NOW = datetime(2030, 5, 6, 7, 8, 9, tzinfo=UTC)
+DOWNLOADER = SourceDownloader(GitSourceStore)
 
 
 @pytest.fixture(scope="module")
@@ -60,8 +63,8 @@ class BuildFixture:
         path.write_text(content)
         path.chmod(mode)
 
-    def builder(self, **options: Any) -> DockerBuilder:
-        return DockerBuilder(HOST, self.sources, clock=lambda: NOW, **options)
+    def builder(self, downloader: Downloader = DOWNLOADER, **options: Any) -> DockerBuilder:
+        return DockerBuilder(HOST, self.sources, downloader, clock=lambda: NOW, **options)
 
     async def request(self, builder: DockerBuilder, subdir: str = "", **build: Any) -> BuildRequest:
         await asyncio.to_thread(self._commit)
@@ -103,8 +106,8 @@ class BuildFixture:
 @pytest_asyncio.fixture
 async def shop(tmp_path: Path, engine: docker.APIClient) -> AsyncIterator[BuildFixture]:
     app = f"t-{uuid.uuid4().hex[:10]}"
-    (tmp_path / "repo").mkdir()
-    test_app = BuildFixture(app, tmp_path / "repo", GitSourceStore(tmp_path / "sources", allow_file=True), engine)
+    (tmp_path / "shop").mkdir()
+    test_app = BuildFixture(app, tmp_path / "shop", GitSourceStore(tmp_path / "sources", allow_file=True), engine)
     yield test_app
     await test_app.builder().remove_images(app)
     assert not test_app.images()
@@ -206,7 +209,7 @@ async def test_rejects_dockerfile_symlink_out_of_repository(shop: BuildFixture) 
 @pytest.mark.slow
 async def test_unreachable_engine_raises_provider_unavailable(shop: BuildFixture, tmp_path: Path) -> None:
     shop.write_file("Dockerfile", f"FROM {BASE}\n")
-    builder = DockerBuilder(f"unix://{tmp_path}/none.sock", shop.sources, clock=lambda: NOW)
+    builder = DockerBuilder(f"unix://{tmp_path}/none.sock", shop.sources, DOWNLOADER, clock=lambda: NOW)
     with pytest.raises(ProviderUnavailable):
         await shop.build(builder, dockerfile="Dockerfile")
 

@@ -1,4 +1,4 @@
-"""Factories of the Git source store and of the built-in or external analyzer."""
+"""Factories of the Git source store, the downloader and the built-in or external analyzer."""
 
 from functools import partial
 from pathlib import Path
@@ -9,8 +9,10 @@ from iarnet.analysis_service.one_off_analyzer import OneOffAnalyzer
 from iarnet.analysis_service.temp_dirs import TempDirectories
 from iarnet.config.settings import Settings
 from iarnet.models.analysis import Analysis
+from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import SourceStore, SourceTree
+from iarnet.sources.downloads import SourceDownloader
 from iarnet.sources.git import GitFetchLimits, GitSourceStore, SourceLookup
 
 
@@ -31,6 +33,29 @@ def create_source_store(
         ca_bundle=git.ca_bundle,
         proxy=git.proxy or None,
         git=git.binary,
+    )
+
+
+def create_downloader(settings: Settings) -> SourceDownloader:
+    """Create the downloader of remote `ADD` sources, with the limits of Git and the hosts allowed for builds."""
+    git, allowlist = settings.git, HostAllowlist(settings.builds.allowed_hosts)
+    create_store = partial(
+        GitSourceStore,
+        allow_http=git.allow_http,
+        allowlist=allowlist,
+        limits=GitFetchLimits(git.max_bytes, git.max_files, git.timeout_s),
+        ca_bundle=git.ca_bundle,
+        proxy=git.proxy or None,
+        git=git.binary,
+    )
+    return SourceDownloader(
+        create_store,
+        allowlist,
+        allow_http=git.allow_http,
+        max_bytes=git.max_bytes,
+        timeout_s=git.timeout_s,
+        ca_bundle=git.ca_bundle,
+        proxy=git.proxy or None,
     )
 
 

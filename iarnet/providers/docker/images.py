@@ -2,20 +2,14 @@
 
 import asyncio
 import re
-from contextlib import aclosing
-from typing import Any
 from weakref import WeakValueDictionary
 
-import docker
-from docker.auth import get_config_header, resolve_repository_name
-from docker.utils import parse_repository_tag
-
 from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
-from iarnet.docker_engine.stream import BlockingStream
+from iarnet.docker_engine.registries import pull_image, require_allowed_registry
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
 from iarnet.providers.base import ImageSource
 from iarnet.providers.docker.image_transfer import transfer_image
+from iarnet.runtime.ssrf_guard import HostAllowlist
 
 PULL_TIMEOUT_S = 120.0
 
@@ -43,11 +37,14 @@ class ImageFetcher:
         self._pull_timeout_s = pull_timeout_s
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def ensure(self, image: str, source: ImageSource | None) -> None:
+    async def ensure(self, image: str, source: ImageSource | None, allowlist: HostAllowlist | None = None) -> None:
         """Load the image from `source` or pull it, unless the engine has it.
 
+        `allowlist` holds the private registries that may be used; None allows all, for an image of the node's own.
+
         Raises:
-            ImageUnavailable: The image cannot be loaded or pulled.
+            ImageUnavailable: The image can't be loaded or pulled.
+            InvalidUrl: The registry is not allowed.
             ProviderError: The pull lost its connection. The error is retryable.
         """
         if await self._engine.has_image(image):
@@ -57,8 +54,10 @@ class ImageFetcher:
                 return
             if source is not None and await source.has_image(image):
                 await self._load(image, source)
-            else:
-                await self._pull(image)
+                return
+            if allowlist is not None:
+                await require_allowed_registry(image, allowlist)
+            await self._pull(image)
 
     async def _load(self, image: str, source: ImageSource) -> None:
         await transfer_image(self._engine, image, source)
@@ -72,7 +71,7 @@ class ImageFetcher:
     async def _pull(self, image: str) -> None:
         try:
             async with asyncio.timeout(self._pull_timeout_s):
-                await self._read_pull(image)
+                await pull_image(self._engine, image)
         except TimeoutError:
             raise self._pull_error(image, f"timed out after {self._pull_timeout_s:.0f} s") from None
         except ProviderUnavailable:
@@ -84,12 +83,6 @@ class ImageFetcher:
         # A lost connection to the engine can look like the regular end of the stream.
         if not await self._engine.has_image(image):
             raise self._interrupted_error(image, "the engine's response ended early")
-
-    async def _read_pull(self, image: str) -> None:
-        async with aclosing(self._engine.stream(lambda c: _start_pull(c, image))) as progress:
-            async for step in progress:
-                if "error" in step:
-                    raise ProviderError(str(step["error"]))
 
     def _interrupted_error(self, image: str, reason: str) -> ProviderError:
         return ProviderError(
@@ -107,14 +100,3 @@ class ImageFetcher:
         return ImageUnavailable(
             f"Pulling image {image} failed: {reason}", where=self._engine.connection.url, hint=hint
         )
-
-
-def _start_pull(client: docker.APIClient, image: str) -> BlockingStream[Any]:
-    repository, tag = parse_repository_tag(image)
-    registry, _ = resolve_repository_name(repository)
-    credentials = get_config_header(client, registry)
-    headers = {"X-Registry-Auth": credentials} if credentials else {}
-    parameters = {"fromImage": repository, "tag": tag or "latest"}
-    return open_engine_stream(
-        client, "POST", "/images/create", read_json_messages, params=parameters, headers=headers
-    )

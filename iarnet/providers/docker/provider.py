@@ -54,6 +54,7 @@ from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
 from iarnet.runtime import fault_injection
+from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 
 _THREADS_PER_START = 4
 _SLOW_THREADS = 32
@@ -83,6 +84,7 @@ class DockerProvider:
         concurrency: Maximum number of concurrent container starts. More than 4 made a local engine slower.
         gateway: Whether a gateway runs on this machine.
         gateway_image: Base image of a gateway container on the engine; None disables it.
+        allowlist: The private registries from which applications' images may be pulled.
         clock: Returns the Unix time in seconds.
     """
 
@@ -98,6 +100,7 @@ class DockerProvider:
         concurrency: int = 4,
         gateway: bool = False,
         gateway_image: GatewayImage | None = None,
+        allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -107,6 +110,7 @@ class DockerProvider:
         self._publish_address = publish_address
         self._gateway = gateway
         self._gateway_image = gateway_image
+        self._allowlist = allowlist
         self._clock = clock
         self._engine = DockerEngineClient(connection, threads=concurrency * _THREADS_PER_START)
         # A separate thread pool for long waits (stops, pulls, stats), so that they don't delay other calls.
@@ -132,7 +136,7 @@ class DockerProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
-        await self._images.ensure(image, source)
+        await self._images.ensure(image, source, self._allowlist)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         """Adopt the instance's container, or create and start it with its network and volumes."""

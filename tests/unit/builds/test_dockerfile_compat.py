@@ -1,17 +1,33 @@
 import time
 import tracemalloc
 from contextlib import suppress
+from typing import Any
 
 import pytest
 
-from iarnet.builds.dockerfile_compat import DockerfileStagePreamble, adapt_dockerfile_for_engine, override_base_image
+from iarnet.builds.dockerfile_compat import (
+    AdaptedDockerfile,
+    DockerfileOptions,
+    DockerfileStagePreamble,
+    ImageUse,
+    ResolvedImage,
+    adapt_dockerfile_for_engine,
+    list_trigger_images,
+    override_base_image,
+)
+from iarnet.builds.dockerfile_syntax import read_dockerfile
 from iarnet.errors import BuildFailed
+from iarnet.sources.base import RemoteSource
+
+
+def adapt(source: str, **options: Any) -> AdaptedDockerfile:
+    return adapt_dockerfile_for_engine(
+        read_dockerfile(source, "Dockerfile"), DockerfileOptions("Dockerfile", **options)
+    )
 
 
 def adapted_text(source: str, preamble: DockerfileStagePreamble | None = None, **base_images: str) -> str:
-    return adapt_dockerfile_for_engine(
-        source, where="Dockerfile", args={}, base_images=base_images, preamble=preamble
-    ).text
+    return adapt(source, base_images=base_images, preamble=preamble).text
 
 
 @pytest.mark.parametrize("source", ["", "# nothing\n", "RUN x\n", 'FROM a\nRUN ["x\n\x00'])
@@ -24,11 +40,11 @@ def test_rejects_invalid_dockerfile(source: str) -> None:
     assert error.value.where.startswith("Dockerfile")
 
 
-def test_leaves_compatible_dockerfile_unchanged() -> None:
+def test_writes_one_instruction_per_line() -> None:
     source = (
         "# escape=`\nARG A=1\nFROM a:1 AS one\nRUN echo `\n  # comment\n  two\n\nFROM one\nCOPY --from=one /a /b\n"
     )
-    assert adapted_text(source, b="c") == source
+    assert adapted_text(source, b="c") == source.replace("`\n  # comment\n  two", "  two\n\n")
 
 
 @pytest.mark.parametrize(
@@ -56,7 +72,7 @@ def test_rewrites_unsupported_syntax(source: str, expected: str) -> None:
     ],
 )
 def test_keeps_supported_flags(line: str) -> None:
-    source = f"FROM --platform=$BUILDPLATFORM a AS b\n{line}\n"
+    source = f"FROM --platform=linux/arm64 a AS b\n{line}\n"
     assert adapted_text(source) == source
 
 
@@ -67,8 +83,8 @@ def test_heredoc_keeps_its_mounts() -> None:
 
 def test_overrides_mounted_images() -> None:
     source = (
-        "FROM a AS one\nRUN --mount=from=one,target=/x --mount=type=bind,from=tools,target=/y \\\n"
-        "  --mount=from=0,target=/z x\n"
+        "FROM a AS one\nRUN --mount=from=one,target=/x --mount=type=bind,from=tools,target=/y"
+        " --mount=from=0,target=/z x\n"
     )
     assert adapted_text(source, tools="mine", one="never", a="a") == source.replace("from=tools", "from=mine")
     with pytest.raises(BuildFailed, match="is private to it"):
@@ -103,12 +119,12 @@ def test_rejects_application_image_in_any_syntax(line: str) -> None:
 )
 def test_from_is_written_as_the_image_that_was_checked(reference: str, image: str) -> None:
     source = f'ARG EMPTY=a SET=1 UNSET\nFROM --platform="$BUILDPLATFORM" \\\n {reference} AS one\nRUN x\n'
-    adapted = adapt_dockerfile_for_engine(source, where="Dockerfile", args={"EMPTY": ""}, base_images={})
-    assert adapted.bases == (image,)
-    assert adapted.text.splitlines()[1:] == [f"FROM --platform=$BUILDPLATFORM {image} AS one", "", "RUN x"]
+    adapted = adapt(source, args={"EMPTY": ""})
+    assert adapted.images == (ImageUse(image),)
+    assert adapted.text.splitlines()[1:] == [f"FROM {image} AS one", "", "RUN x"]
 
 
-@pytest.mark.parametrize("reference", ["$UNSET", "${A:-${B}}", "${A#x}", "a\\b", '--platform="x y" ${A:-a}'])
+@pytest.mark.parametrize("reference", ["$UNSET", "${A:-${B}}", "${A#x}", "a\\\\b", '--platform="x y" ${A:-a}'])
 def test_rejects_from_that_the_engine_could_read_differently(reference: str) -> None:
     with pytest.raises(BuildFailed, match="FROM") as error:
         adapted_text(f"FROM {reference}\n")
@@ -126,11 +142,107 @@ def test_rejects_oversized_dockerfile() -> None:
         adapted_text("FROM a\n" + "# x\n" * 30_000)
 
 
-def test_drops_default_syntax_directive() -> None:
-    rest = "# escape=`\n\n# comment\nFROM a\n"
-    assert adapted_text(f"# syntax=docker/dockerfile:1.7\n{rest}") == f"# escape=`\n\n{rest.split('`', 1)[1][1:]}"
-    for other in ("docker/dockerfile:1-labs", "example/other:1"):
-        assert adapted_text(f"# syntax={other}\n{rest}") == f"# syntax={other}\n{rest}"
+@pytest.mark.parametrize(
+    "frontend", ["docker/dockerfile:1.7", "docker.io/docker/dockerfile", f"docker/dockerfile:1@sha256:{'0' * 64}"]
+)
+def test_drops_default_syntax_directive(frontend: str) -> None:
+    source = f"# syntax={frontend}\n# escape=`\n\n# comment\nFROM a\n"
+    assert adapted_text(source) == "# escape=`\n\n\n\nFROM a\n"
+
+
+@pytest.mark.parametrize("frontend", ["docker/dockerfile:1-labs", "example/any:2", "example/pinned:1"])
+def test_keeps_allowed_frontend(frontend: str) -> None:
+    source = f"# syntax={frontend}\nFROM a\n"
+    assert adapt(source, frontends=("example/any", "example/pinned:1")).text == source
+
+
+@pytest.mark.parametrize(
+    ("header", "args"),
+    [
+        ("# syntax=example/pinned:2", {}),
+        ("\ufeff  #SYNTAX = example/other", {}),
+        ("# syntax=docker/dockerfile:1/other", {}),
+        ("# syntax=docker/dockerfile:1 other", {}),
+        ("", {"BUILDKIT_SYNTAX": "example/other"}),
+    ],
+)
+def test_rejects_other_frontends(header: str, args: dict[str, str]) -> None:
+    with pytest.raises(BuildFailed, match="frontend") as error:
+        adapt(f"{header}\nFROM a\n", args=args, frontends=("example/pinned:1",))
+    assert "builds.frontends" in error.value.hint
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "#!/bin/sh\n# syntax=hidden\nFROM a",
+        "// syntax=hidden\nFROM a",
+        "FROM a\n# comment\fADD http://hidden/ /x",
+        "FROM a\n# comment\u2028ADD http://hidden/ /x",
+        "FROM a\n\0\nADD http://hidden/ /x",
+        "FROM a\nADD x \\\\\nRUN http://hidden/ /x",
+        "FROM a\nRUN true <<CMD\nADD http://hidden/ /x\nCMD",
+        'FROM a\nRUN true <<"#"\nADD http://hidden/ /x\n#',
+        "FROM a\nRUN true <<EOF\nADD http://hidden/ /x\nRUN true \\\n\n# comment\nEOF",
+        'FROM a\nADD [\f"a/","http://hidden/","/x"]',
+        "FROM a\nCOPY -- --from=hidden /a /b",
+        "ARG A=hidden\nFROM a\nCOPY --from=$A /a /b",
+        "FROM a\nONBUILD ADD http://hidden/ /x",
+    ],
+)
+def test_engine_gets_no_instruction_that_was_not_checked(source: str) -> None:
+    with suppress(BuildFailed):
+        assert "hidden" not in adapted_text(source)
+
+
+@pytest.mark.parametrize("instruction", ["COPY <<EOF /x", "RUN python3 <<EOF"])
+def test_keeps_other_heredocs(instruction: str) -> None:
+    source = f"FROM a\n{instruction}\n# comment\nfrom a import \\\n  b\nEOF\nCMD x\n"
+    assert adapted_text(source) == source
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        "ADD https://example.org/v1/a.tgz /x/",
+        'ADD ["https://example.org/v1/a.tgz", "/x/"]',
+        "ADD ht't'p\\s://example.org/v1/a.tgz /x/",
+        "ARG SITE\nADD $SITE/v${IMAGE_VERSION}/a.tgz /x/",
+        'ARG GIVEN=b\nENV URL="https://example.org/v1/$GIVEN.tgz"\nFROM one\nADD ${URL} /x/',
+    ],
+)
+def test_remote_source_becomes_a_copy_of_the_download(lines: str) -> None:
+    adapted = adapt(
+        f"ARG SITE=https://example.org\nFROM a AS one\n{lines}\n",
+        args={"GIVEN": "a"},
+        images={ImageUse("a"): ResolvedImage("a", {"IMAGE_VERSION": "1"})},
+    )
+    assert adapted.downloads == (RemoteSource("https://example.org/v1/a.tgz"),)
+    assert adapted.text.splitlines()[-1] == 'COPY --from=downloads ["/0/*", "/x/"]'
+
+
+def test_splits_local_and_remote_sources() -> None:
+    adapted = adapt("FROM a\nADD --chown=1 --link a.tgz https://example.org/b.git#v1 $UNKNOWN /x/\n")
+    assert adapted.text.splitlines()[1:] == [
+        'ADD --chown=1 ["a.tgz", "/x/"]',
+        'COPY --from=downloads --chown=1 ["/0/", "/x/"]',
+        'ADD --chown=1 ["./$UNKNOWN", "/x/"]',
+    ]
+
+
+def test_lists_images_of_triggers() -> None:
+    assert list_trigger_images("ADD . lib/$NAME /app/", ()) == []
+    assert list_trigger_images('COPY --from="tools:1" /a /b', ()) == ["tools:1"]
+    assert list_trigger_images("RUN --mount=from=Build,target=/a --mount=from=b,target=/b x", {"build"}) == ["b"]
+
+
+@pytest.mark.parametrize(
+    "trigger",
+    ["ADD http://a/ /x", "add $URL /x", 'ADD ["git@a:b.git", "/x"]', "RUN x\nADD a b", "COPY --from=$A a b"],
+)
+def test_rejects_trigger_that_may_fetch_anything(trigger: str) -> None:
+    with pytest.raises(ValueError, match=r"URL|single line|neither a stage"):
+        list_trigger_images(trigger, ())
 
 
 def test_preserves_line_numbers() -> None:
@@ -156,14 +268,13 @@ def test_overrides_base_images(image: str, expected: str) -> None:
 
 
 def test_bases_and_arguments() -> None:
-    adapted = adapt_dockerfile_for_engine(
+    adapted = adapt(
         "ARG V=3 W\nARG IMAGE=python:${V}\nFROM $IMAGE AS one\nARG X=1\nFROM one AS two\nFROM scratch\n"
         "FROM ${NONE:-node}:20\nCOPY --from=tools /a /b\nCOPY --from=0 /a /b\nCOPY --from=TWO /a /b\n",
-        where="Dockerfile",
         args={"V": "4"},
         base_images={"python:4": "mine", "tools": "other", "one": "never"},
     )
-    assert adapted.bases == ("mine", "node:20")
+    assert [image.name for image in adapted.images] == ["mine", "node:20", "other"]
     assert adapted.declared == {"V", "W", "IMAGE", "X"}
     assert "COPY --from=other /a /b\nCOPY --from=0 /a /b\nCOPY --from=TWO /a /b" in adapted.text
 

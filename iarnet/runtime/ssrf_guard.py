@@ -1,18 +1,42 @@
-"""Protection against server-side request forgery: repository hosts must have public IP addresses."""
+"""Protection against server-side request forgery: hosts that a repository names must have public addresses."""
 
 import asyncio
 import ipaddress
 import socket
+from dataclasses import dataclass
 
 from iarnet.errors import InvalidUrl, SourceError
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
 _NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
+GIT_HINT = "Set git.allow_private_hosts to allow such hosts."
 
 
-async def resolve_repository_host(
-    host: str, port: int, *, allow_private: bool, time_s: float = 15.0
+@dataclass(frozen=True)
+class HostAllowlist:
+    """The private hosts from which repositories may have images and files fetched.
+
+    An entry is `host`, for every port, or `host:port`, with brackets around an IPv6 address. Names are compared, not
+    addresses.
+    """
+
+    entries: tuple[str, ...] = ()
+
+    def allows(self, host: str, port: int) -> bool:
+        """Return whether an entry matches. `host` has no brackets."""
+        return any(entry.lower() in (_bracket(host), f"{_bracket(host)}:{port}") for entry in self.entries)
+
+    def hint(self, host: str, port: int) -> str:
+        """Return the next step for a host that was refused."""
+        return f"If every repository may read from it, add {_bracket(host)}:{port} to builds.allowed_hosts."
+
+
+NO_PRIVATE_HOSTS = HostAllowlist()
+
+
+async def resolve_host_addresses(
+    host: str, port: int, *, allow_private: bool, hint: str = GIT_HINT, time_s: float = 15.0
 ) -> tuple[str, ...]:
     """Resolve a host to IP addresses. Callers connect to these instead of the name to prevent DNS rebinding.
 
@@ -29,18 +53,18 @@ async def resolve_repository_host(
         ) from error
     addresses = tuple(dict.fromkeys(str(info[4][0]) for info in found))
     if not allow_private:
-        reject_private_addresses(host, addresses)
+        reject_private_addresses(host, addresses, hint)
     return addresses
 
 
-def reject_private_addresses(host: str, addresses: tuple[str, ...]) -> None:
+def reject_private_addresses(host: str, addresses: tuple[str, ...], hint: str = GIT_HINT) -> None:
     """Raise `InvalidUrl` unless all of the host's addresses are public."""
     if all(is_public_address(ipaddress.ip_address(address.split("%")[0])) for address in addresses):
         return
     raise InvalidUrl(
         f"The host {host} is in a private network or on this machine.",
         where=host,
-        hint="Set git.allow_private_hosts to allow such hosts.",
+        hint=hint,
     )
 
 
@@ -50,6 +74,10 @@ def is_public_address(address: IpAddress) -> bool:
     if inner is not None:
         return is_public_address(inner)
     return address.is_global and not address.is_multicast
+
+
+def _bracket(host: str) -> str:
+    return f"[{host.lower()}]" if ":" in host else host.lower()
 
 
 def _embedded_ipv4(address: IpAddress) -> IpAddress | None:

@@ -5,7 +5,7 @@ import ipaddress
 import pytest
 
 from iarnet.errors import InvalidUrl, SourceError
-from iarnet.sources.ssrf_guard import is_public_address, reject_private_addresses, resolve_repository_host
+from iarnet.runtime.ssrf_guard import is_public_address, reject_private_addresses, resolve_host_addresses
 
 
 @pytest.mark.parametrize(
@@ -34,10 +34,10 @@ def test_rejects_host_with_any_private_address() -> None:
 
 
 async def test_resolves_and_checks_hosts() -> None:
-    assert "127.0.0.1" in await resolve_repository_host("localhost", 443, allow_private=True)
+    assert "127.0.0.1" in await resolve_host_addresses("localhost", 443, allow_private=True)
     with pytest.raises(InvalidUrl):
-        await resolve_repository_host("localhost", 443, allow_private=False)
+        await resolve_host_addresses("localhost", 443, allow_private=False)
     for host in ("nowhere.invalid", "a" * 70 + ".example"):
         with pytest.raises(SourceError) as error:
-            await resolve_repository_host(host, 443, allow_private=False)
+            await resolve_host_addresses(host, 443, allow_private=False)
         assert error.value.retryable
