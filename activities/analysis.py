@@ -1,13 +1,15 @@
-"""Activity that analyzes a source tree. Results are cached per tree."""
+"""Activity that analyzes a source tree. Results are cached per tree and application variables."""
 
 from temporalio import activity
 
 from activities.heartbeat import auto_heartbeat
-from iarnet.analysis_service.base import Analyzer, analyzer_source_digest, is_analysis_current, is_analysis_reusable
+from iarnet.analysis_service.base import Analyzer, is_analysis_current, is_analysis_reusable
+from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.source import SourceSnapshot
 from iarnet.models.workflow_io import AnalyzeRequest, AnalyzeResult
+from iarnet.planning.override_merge import get_requested_variables
 from iarnet.store.base import Store
 
 
@@ -33,12 +35,11 @@ class AnalysisActivities:
                     where=request.app,
                     hint=f"iarnet import {request.app}",
                 )
-            analysis = await self._store.revisions.get_analysis(request.app, source.app_tree)
+            variables = get_requested_variables((await self._store.apps.get(request.app)).settings, request)
+            analysis = await find_analysis(self._store, source, variables)
             if analysis is not None and is_analysis_current(analysis) and is_analysis_reusable(analysis):
                 return _to_result(source, analysis, cached=True)
-            fresh = await self._analyzer.analyze(request.app, source.tree, source.git.subdir)
-            fresh = fresh.model_copy(update={"tree": source.app_tree, "analyzer_digest": analyzer_source_digest()})
-            await self._store.revisions.save_analysis(request.app, fresh)
+            fresh = await analyze_and_store(self._store, self._analyzer, source, variables)
             return _to_result(source, fresh, cached=False)
 
 
@@ -51,4 +52,5 @@ def _to_result(source: SourceSnapshot, analysis: Analysis, *, cached: bool) -> A
         edges=len(analysis.edges),
         warnings=tuple(w.message for w in analysis.warnings),
         cached=cached,
+        variables_digest=analysis.variables_digest,
     )

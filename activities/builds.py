@@ -13,6 +13,7 @@ from iarnet.errors import IarnetError
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.runtime import fault_injection
+from iarnet.secrets.base import SecretStore, resolve_secret_references
 from iarnet.store.base import Store
 
 MAX_BUILD_LOG_LINES = 2000
@@ -29,7 +30,8 @@ indistinguishable from an unreachable node.
 class BuildActivities:
     """Activities that build container images."""
 
-    def __init__(self, store: Store, builder: ImageBuilder) -> None:
+    def __init__(self, store: Store, builder: ImageBuilder, secrets: SecretStore) -> None:
+        self._secrets = secrets
         self._store = store
         self._builder = builder
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_BUILDS)
@@ -42,12 +44,20 @@ class BuildActivities:
         lines: deque[str] = deque(maxlen=MAX_BUILD_LOG_LINES)
         async with auto_heartbeat(), self._slots, self._saving_log(request, lines):
             try:
-                result = await self._builder.build(request, lines.append)
+                result = await self._builder.build(await self._resolve_build_args(request), lines.append)
                 fault_injection.crash_if_fault_armed("image.built")
             except IarnetError as error:
                 error.component = request.component
                 raise
         return result.model_copy(update={"log": result.log[-5:]})
+
+    async def _resolve_build_args(self, request: BuildRequest) -> BuildRequest:
+        """Substitute secret variables. The image keeps the name that was derived from their references."""
+        args = {
+            name: await resolve_secret_references(self._secrets.get, request.app, value)
+            for name, value in request.build.args.items()
+        }
+        return request.model_copy(update={"build": request.build.model_copy(update={"args": args})})
 
     @asynccontextmanager
     async def _saving_log(self, request: BuildRequest, lines: deque[str]) -> AsyncIterator[None]:

@@ -7,6 +7,7 @@ from temporalio import activity
 from activities.node_selection import NodeSelector
 from activities.prepare.revisions import revert_overrides
 from iarnet.analysis_service.base import is_analysis_current
+from iarnet.analysis_service.cache import find_analysis
 from iarnet.errors import GatewayError, NotFound, VolumeUnavailable
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
@@ -17,6 +18,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
 from iarnet.observability.tracing import get_trace_id
+from iarnet.planning.override_merge import get_requested_variables
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -62,8 +64,11 @@ class DeploymentRecordActivities:
     async def get_analyzed_commit(self, request: AnalyzeRequest) -> str:
         """Return the requested commit (default: the latest) if its analysis is current, else ""."""
         source = await self._store.revisions.get_source(request.app, request.commit)
-        analysis = await self._store.revisions.get_analysis(request.app, source.app_tree) if source else None
-        return source.commit if source and analysis and is_analysis_current(analysis) else ""
+        if source is None:
+            return ""
+        variables = get_requested_variables((await self._store.apps.get(request.app)).settings, request)
+        analysis = await find_analysis(self._store, source, variables)
+        return source.commit if analysis and is_analysis_current(analysis) else ""
 
     @activity.defn
     async def finish_change(self, finish: FinishChangeInput) -> ChangeResult:

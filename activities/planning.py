@@ -245,6 +245,7 @@ class PlanningActivities:
             kept=kept,
             placement=placement,
             notes=(
+                *target.notes,
                 *notes,
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),

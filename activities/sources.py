@@ -8,6 +8,7 @@ from iarnet.builds.base import ImageBuilder
 from iarnet.errors import IarnetError
 from iarnet.models.app import App
 from iarnet.models.source import GitSource
+from iarnet.models.variables import variable_secret_prefix
 from iarnet.models.workflow_io import ChangeRequest, ImportAppResult, ImportRequest
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore, app_secret_prefix
@@ -58,14 +59,14 @@ class SourceActivities:
 
     @activity.defn
     async def delete_source(self, request: ChangeRequest) -> None:
-        """Delete an application's source and images and, unless its data is kept, its generated secrets."""
+        """Delete an application's source, images and secret variables and, unless data is kept, generated secrets."""
         async with auto_heartbeat():
             await self._sources.delete_app_sources(request.app)
             fault_injection.crash_if_fault_armed("sources.deleted")
             await self._builder.remove_images(request.app)
             fault_injection.crash_if_fault_armed("images.deleted")
-            if not request.keep_data:
-                await self._secrets.delete(app_secret_prefix(request.app))
+            prefix = variable_secret_prefix if request.keep_data else app_secret_prefix
+            await self._secrets.delete(prefix(request.app))
 
 
 def _effective_git_source(app: App, request: ImportRequest) -> GitSource:

@@ -3,7 +3,7 @@
 This module does not import FastAPI, because the process builds the context before it loads the web server.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 
@@ -25,7 +25,7 @@ class ApiContext:
 
     Attributes:
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
-        analyze: Analyzes a repository without importing it.
+        analyze: Analyzes a repository with the given application variables, without importing it.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -46,7 +46,7 @@ class ApiContext:
     add_provider: Callable[[ProviderRegistration], Awaitable[ProviderHealth]]
     remove_provider: Callable[[str], Awaitable[None]]
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
-    analyze: Callable[[GitSource], Awaitable[Analysis]]
+    analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

@@ -22,7 +22,7 @@ from temporalio.exceptions import (
 )
 from temporalio.service import RPCError, RPCStatusCode
 
-from api.schemas.requests import OverrideKey, SecretName
+from api.schemas.requests import OverrideKey, SecretName, VariableName
 from iarnet.errors import (
     Cancelled,
     Forbidden,
@@ -59,6 +59,7 @@ def _pattern(form: Any) -> str:
 _PATTERN_DESCRIPTIONS = {
     _pattern(ComponentName): "a name of lowercase letters, digits and dashes, such as web",
     _pattern(OverrideKey): "COMPONENT.env.NAME or a field such as web.replicas",
+    _pattern(VariableName): "a variable name of letters, digits and underscores, such as LOG_LEVEL",
     _pattern(SecretName): "a secret name, such as shop/api-key",
 }
 """Descriptions that replace regular expressions in validation errors."""

@@ -351,18 +351,21 @@ def _create_activities(
 ) -> ActivityGroups:
     store, providers, secrets, sources = adapters.store, adapters.providers, adapters.secrets, adapters.sources
     node = settings.node_name
-    revisions = RevisionResolver(store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now)
+    analyzer = analysis.create_analyzer(settings, sources)
+    revisions = RevisionResolver(
+        store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now, analyzer
+    )
     ports = HostPortAllocator(store.ledger, settings.docker.port_range)
     https_port = settings.gateway.https_port
     planning_activities = PlanningActivities(
         store, providers, ports, revisions, adapters.owner, node, utc_now, https_port
     )
     source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
-    analysis_activities = AnalysisActivities(store, analysis.create_analyzer(settings, sources))
+    analysis_activities = AnalysisActivities(store, analyzer)
     instance_activities = InstanceActivities(
         store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events, utc_now
     )
-    build_activities = BuildActivities(store, adapters.builder)
+    build_activities = BuildActivities(store, adapters.builder, secrets)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
     node_selector = (
         multi_node_selector(node, store, utc_now) if settings.shares_store else standalone_node_selector(node)

@@ -16,7 +16,7 @@ from activities.sources import SourceActivities
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
-from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest
+from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from workflows.runtime.activity_calls import execute_on_node
 from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
@@ -49,7 +49,7 @@ class PlanChange:
 
     async def _import_and_analyze(self, request: ChangeRequest, node: str) -> str:
         """Fetch the source if requested, analyze it, and return the commit."""
-        commit = ""
+        commit = request.commit
         if request.fetch or request.git:
             imported = await execute_on_node(
                 node_task_queue(node),
@@ -62,7 +62,7 @@ class PlanChange:
         analyzed = await execute_on_node(
             node_task_queue(node),
             AnalysisActivities.analyze_source,
-            AnalyzeRequest(app=request.app, commit=commit),
+            request.to_analyze_request(commit),
             summary="analyze source",
             options=ANALYZE_OPTIONS,
         )

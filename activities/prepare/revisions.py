@@ -3,16 +3,25 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from iarnet.analysis_service.base import Analyzer
+from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
-from iarnet.models.analysis import Analysis
+from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, Analysis
 from iarnet.models.app import App, AppOverrides, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import SourceSnapshot
+from iarnet.models.variables import get_app_variables
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
-from iarnet.planning.desired_state import scope_component_to_app, validate_component, with_build_args
+from iarnet.planning.desired_state import (
+    check_required_variables,
+    scope_component_to_app,
+    validate_component,
+    with_build_args,
+)
+from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
 from iarnet.planning.volume_ownership import preserve_volume_owners
 from iarnet.runtime import fault_injection
@@ -26,6 +35,9 @@ ImageNamer = Callable[[str, SourceTree, BuildSpec], str]
 OverrideApplier = Callable[[Analysis, AppOverrides], Analysis]
 """Applies the user's overrides to an analysis."""
 
+_STARTING_CAUSES = ("start", "scale", "configure", "retry")
+"""Causes with which a user starts the revision that ran last."""
+
 
 @dataclass(frozen=True)
 class TargetRevision:
@@ -33,7 +45,7 @@ class TargetRevision:
 
     `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
     reapplies. `is_new` means that the revision is not stored yet, and `has_overrides` that the request's overrides
-    belong to it. `generated_secrets` names the secrets that were created for it.
+    belong to it. `generated_secrets` names the secrets that were created for it. `notes` come from its analysis.
     """
 
     revision: Revision
@@ -42,6 +54,7 @@ class TargetRevision:
     is_new: bool = False
     has_overrides: bool = False
     generated_secrets: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 class RevisionResolver:
@@ -55,7 +68,9 @@ class RevisionResolver:
         name_image: ImageNamer,
         override_analysis: OverrideApplier,
         clock: Clock,
+        analyzer: Analyzer,
     ) -> None:
+        self._analyzer = analyzer
         self._store = store
         self._sources = sources
         self._secrets = secrets
@@ -70,6 +85,9 @@ class RevisionResolver:
         """
         request = prepare.request
         app = await self._store.apps.get(request.app)
+        if request.revision is not None and request.cause in _STARTING_CAUSES:
+            request = with_pending_overrides(request, app.settings)
+            prepare = prepare.model_copy(update={"request": request})
         if request.revision is not None and (prepare.compensation or not (request.settings or request.secrets)):
             revision = await self._load(app, request.revision)
             if is_new := await self._has_unreachable_instances(revision):
@@ -81,21 +99,24 @@ class RevisionResolver:
             # A migration moves the running revision and picks up no newer source or overrides.
             revision = await self._renumber(running)
             return TargetRevision(revision, await self._build_requests(app, revision), is_new=True)
-        overrides = _merge_overrides(app.settings, request)
+        overrides = merge_overrides(app.settings, request)
         _check_observed_conflicts(app.name, overrides, request.observed)
         revision = await self._build_requested(app, prepare, overrides, running)
         try:
             _validate(revision)
         except MissingVariable:
-            if not prepare.dry_run:  # required variables may be set one at a time
-                _, analysis = await self._load_analysis(app, revision.commit)
+            if not prepare.dry_run and request.revision is None:  # required variables may be set one at a time
+                _, analysis = await self._load_analysis(app, revision.commit, overrides)
                 await self._save_overrides(_select_required_variables(request, analysis.components))
             raise
         # First, because the revision records their versions.
         generated = () if prepare.dry_run else await self._ensure_secrets(revision)
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision))
+        notes = await self._list_analysis_notes(app, revision) if request.revision is None else ()
         builds = await self._build_requests(app, revision)
-        return TargetRevision(revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated)
+        return TargetRevision(
+            revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated, notes=notes
+        )
 
     async def discard_target(self, target: TargetRevision) -> None:
         """Delete the secrets that were generated for a refused request. No instance has used them."""
@@ -118,6 +139,10 @@ class RevisionResolver:
             return latest
         app = await self._store.apps.get(name)
         return _validate(await self._build_revision(app, "", app.settings, None))
+
+    async def _list_analysis_notes(self, app: App, revision: Revision) -> tuple[str, ...]:
+        _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
+        return tuple(warning.message for warning in analysis.warnings if warning.code == OVERRIDE_MERGED_WARNING)
 
     async def _latest_stored(self, name: str) -> Revision | None:
         return next(iter(await self._store.revisions.list(name, limit=1)), None)
@@ -148,14 +173,14 @@ class RevisionResolver:
     async def _with_overrides(self, app: App, old: Revision, request: ChangeRequest) -> Revision:
         """Apply only the request's overrides to `old`. Newer overrides and commits wait for a deployment."""
         validate_skipped_overrides(old, request)
-        overrides = _merge_overrides(old.settings, request)
+        overrides = merge_overrides(old.settings, request)
         new = await self._build_revision(
             app, old.commit, _filter_overrides(overrides, lambda name: name not in old.skipped_components), old
         )
         if not old.skipped_components:
             return new
         resized = _filter_overrides(
-            _merge_overrides(AppOverrides(), request), lambda name: name in old.skipped_components
+            merge_overrides(AppOverrides(), request), lambda name: name in old.skipped_components
         )
         varied = self._override_analysis(Analysis(tree=old.tree, components=old.components), resized).components
         selected = {c.name for c in new.components} - old.skipped_components.keys()
@@ -183,7 +208,7 @@ class RevisionResolver:
 
     async def _save_overrides(self, request: ChangeRequest) -> None:
         stored = (await self._store.apps.get(request.app)).settings
-        if (merged := _merge_overrides(stored, request)) != stored:
+        if (merged := merge_overrides(stored, request)) != stored:
             await self._store.apps.set_overrides(request.app, merged)
 
     async def _renumber(self, revision: Revision) -> Revision:
@@ -212,7 +237,7 @@ class RevisionResolver:
         self, app: App, commit: str, overrides: AppOverrides, previous: Revision | None
     ) -> Revision:
         """Build a revision of all components, with a placeholder number. `previous` determines volume ownership."""
-        source, analysis = await self._load_analysis(app, commit)
+        source, analysis = await self._load_analysis(app, commit, overrides)
         components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
         overridden = self._override_analysis(analysis.model_copy(update={"components": components}), overrides)
         components = tuple(map(with_build_args, overridden.components))
@@ -246,11 +271,16 @@ class RevisionResolver:
         )
         return (*running.components, *inheritors)
 
-    async def _load_analysis(self, app: App, commit: str) -> tuple[SourceSnapshot, Analysis]:
+    async def _load_analysis(self, app: App, commit: str, overrides: AppOverrides) -> tuple[SourceSnapshot, Analysis]:
+        """Return a commit with its analysis. A change of variables alone has no analysis step, so it runs here."""
         source = await self._store.revisions.get_source(app.name, commit)
-        analysis = await self._store.revisions.get_analysis(app.name, source.app_tree) if source else None
-        if source is None or analysis is None:
+        if source is None:
             raise NotFound(f"{app.name} has not been analyzed yet.", where=app.name, hint=f"iarnet deploy {app.name}")
+        variables = get_app_variables(overrides)
+        analysis = await find_analysis(self._store, source, variables) or await analyze_and_store(
+            self._store, self._analyzer, source, variables
+        )
+        check_required_variables(app.name, analysis.compose_variables.missing)
         if not analysis.components:
             raise NothingToRun(
                 f"{app.name} has nothing to run.", where=app.git.url, hint="Declare its components in an iarnet.yaml."
@@ -320,15 +350,9 @@ def _filter_overrides(overrides: AppOverrides, include: Callable[[str], bool]) -
     def select(values: Mapping[str, str]) -> dict[str, str]:
         return {key: value for key, value in values.items() if include(key.partition(".")[0])}
 
-    return AppOverrides(**{kind: select(values) for kind, values in overrides})
-
-
-def _merge_overrides(overrides: AppOverrides, request: ChangeRequest) -> AppOverrides:
-    """Merge the request into the overrides. An explicit override replaces an observed value for good."""
-    values = _overlay(overrides.values, request.settings, request.secrets)
-    secrets = _overlay(overrides.secrets, request.secrets, request.settings)
-    observed = {k: v for k, v in overrides.observed.items() if k not in request.settings} | request.observed
-    return AppOverrides(values=values, secrets=secrets, observed=observed)
+    return AppOverrides(
+        values=select(overrides.values), secrets=select(overrides.secrets), observed=select(overrides.observed)
+    )
 
 
 def revert_overrides(current: AppOverrides, previous: AppOverrides, keys: Collection[str]) -> AppOverrides:
@@ -341,12 +365,8 @@ def revert_overrides(current: AppOverrides, previous: AppOverrides, keys: Collec
         values=restore(current.values, previous.values),
         secrets=restore(current.secrets, previous.secrets),
         observed=restore(current.observed, previous.observed),
+        pending=current.pending,
     )
-
-
-def _overlay(old: Mapping[str, str], new: Mapping[str, str], other: Mapping[str, str]) -> dict[str, str]:
-    """Merge `new` into `old`. A key is either a value or a secret, so `other` removes it, as does an empty value."""
-    return {k: v for k, v in {**old, **new}.items() if v != "" and (k in new or k not in other)}
 
 
 def _differing_keys(current: AppOverrides, older: AppOverrides) -> tuple[str, ...]:

@@ -1,6 +1,8 @@
 """Routes that import an application's repository and analyze it."""
 
-from fastapi import APIRouter, Response
+from typing import Annotated
+
+from fastapi import APIRouter, Query, Response
 from fastapi.responses import JSONResponse
 
 from api.deps import ContextDep, StarterDep
@@ -8,13 +10,15 @@ from api.errors import error_responses
 from api.permissions import require
 from api.runs.starter import RunAccepted
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import ImportBody, build_git_source
+from api.schemas.requests import ImportBody, VariablesBody, build_git_source
 from api.validation.reference_checks import check_credential_exists
+from api.variables import convert_variables
+from api.views.apps import find_latest_analysis
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import Conflict, NotFound, PrerequisiteMissing
 from iarnet.models.analysis import Analysis
 from iarnet.models.base import AppName
-from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
+from iarnet.models.workflow_io import ChangeRequest, ImportRequest
 from iarnet.store.base import Store
 
 router = APIRouter(prefix="/api/v1/apps/{app}", tags=["analysis"])
@@ -53,13 +57,15 @@ async def import_app(
     responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
     dependencies=[require("app.deploy", "app")],
 )
-async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, response: Response) -> RunAccepted:
-    """Start detecting the components of the most recently imported commit."""
-    await context.store.apps.get(app)
+async def analyze_app(
+    app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: VariablesBody = VariablesBody()
+) -> RunAccepted:
+    """Start detecting the components of the most recently imported commit. The body's variables are not stored."""
+    variables = await convert_variables(context.secrets, await context.store.apps.get(app), body)
     source = await context.store.revisions.get_source(app)
     if source is None:
         raise Conflict(f"Application {app!r} has not been imported.", where=app, hint=f"iarnet deploy {app}")
-    run = await starter.analyze_app(AnalyzeRequest(app=app, commit=source.commit))
+    run = await starter.analyze_app(variables.add_to(ChangeRequest(app=app)).to_analyze_request(source.commit))
     response.headers["Location"] = run.follow
     return run
 
@@ -72,16 +78,23 @@ async def analyze_app(app: AppName, context: ContextDep, starter: StarterDep, re
     responses=error_responses(NotFound),
     dependencies=[require("app.read", "app")],
 )
-async def get_analysis(app: AppName, context: ContextDep) -> JSONResponse:
-    """Return the detected components and edges, with the evidence for each fact."""
-    return JSONResponse(analysis_to_json(await load_latest_analysis(context.store, app)))
+async def get_analysis(
+    app: AppName, context: ContextDep, variables_digest: Annotated[str, Query(pattern=r"^([0-9a-f]{16})?$")] = ""
+) -> JSONResponse:
+    """Return the detected components and edges, with the evidence for each fact.
+
+    `variables_digest`, from the result of an analysis run, selects the variables of that run over the stored ones.
+    """
+    return JSONResponse(analysis_to_json(await load_latest_analysis(context.store, app, variables_digest)))
 
 
-async def load_latest_analysis(store: Store, app: str) -> Analysis:
+async def load_latest_analysis(store: Store, app: str, variables_digest: str = "") -> Analysis:
     """Return the analysis of an application's latest import. Raises `NotFound`."""
-    await store.apps.get(app)
-    source = await store.revisions.get_source(app)
-    analysis = await store.revisions.get_analysis(app, source.app_tree) if source else None
+    state = await store.apps.get(app)
+    if variables_digest and (source := await store.revisions.get_source(app)):
+        analysis = await store.revisions.get_analysis(app, source.app_tree, variables_digest)
+    else:
+        analysis = await find_latest_analysis(store, state)
     if analysis is None:
         raise NotFound(f"Application {app!r} has not been analyzed.", where=app, hint=f"iarnet analyze {app}")
     return analysis

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from fastapi import APIRouter, Response
 from pydantic import ConfigDict
 
+from api.context import ApiContext
 from api.deps import ContextDep, RunsDep, StarterDep
 from api.errors import error_responses
 from api.permissions import require
@@ -15,14 +16,17 @@ from api.schemas.requests import (
     RetryBody,
     RollbackBody,
     ScaleBody,
+    VariablesBody,
 )
 from api.validation.reference_checks import check_component_exists, check_secrets_exist, not_running_error
+from api.variables import VariableOverrides, convert_variables
 from api.views.apps import load_current_revision
 from iarnet.analysis.overrides import validate_override_values
 from iarnet.errors import (
     ChangeInProgress,
     Conflict,
     InsufficientCapacity,
+    InvalidInput,
     MissingVariable,
     NotFound,
     NothingToRun,
@@ -66,10 +70,8 @@ async def plan_app(
     app: AppName, context: ContextDep, starter: StarterDep, runs: RunsDep, body: ChangeBody = ChangeBody()
 ) -> Plan:
     """Return the operations that a deployment would perform, without performing them."""
-    await context.store.apps.get(app)
-    validate_override_values(body.settings)
-    await check_secrets_exist(context.secrets, body.secrets.values())
-    run = await starter.plan(ChangeRequest(app=app, **body.model_dump()))
+    request, _ = await _build_deploy_request(context, app, body)
+    run = await starter.plan(request)
     found: Plan = await runs.result(run.workflow_id, run.run_id, Plan)
     return found
 
@@ -86,11 +88,9 @@ async def deploy_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: ChangeBody = ChangeBody()
 ) -> RunAccepted:
     """Start a deployment."""
-    await context.store.apps.get(app)
-    validate_override_values(body.settings)
-    await check_secrets_exist(context.secrets, body.secrets.values())
-    request = ChangeRequest(app=app, cause="deploy", **body.model_dump())
-    return _with_location(response, await starter.change("DeployApp", request))
+    request, variables = await _build_deploy_request(context, app, body)
+    async with variables.store_secrets(context.secrets):
+        return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
@@ -138,19 +138,25 @@ async def retry_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RetryBody = RetryBody()
 ) -> RetryAccepted:
     """Repeat the last deployment request, optionally with different overrides. Healthy instances are kept."""
-    await context.store.apps.get(app)
+    state = await context.store.apps.get(app)
     validate_override_values(body.settings)
     await check_secrets_exist(context.secrets, body.secrets.values())
+    variables = await convert_variables(context.secrets, state, body)
     previous = await _find_request_to_retry(context.store, app)
     # With overrides there is always something to deploy, for example after `plan` failed and suggested one.
-    has_overrides = bool(body.settings or body.secrets)
+    has_overrides = bool(body.settings or body.secrets or variables.settings or variables.secrets)
     if not has_overrides:
         _check_retryable(app, previous)
     fetch = not has_overrides if body.fetch is None else body.fetch
-    changes = ChangeRequest(app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch"}))
-    request = build_retry_request(previous or ChangeRequest(app=app), changes)
+    changes = ChangeRequest(
+        app=app, cause="retry", fetch=fetch, **body.model_dump(exclude={"fetch", *VariablesBody.model_fields})
+    )
+    request = build_retry_request(
+        previous or ChangeRequest(app=app), variables.add_to(changes), state.settings.pending
+    )
     description = await _describe_retry(context.store, request)
-    run = _with_location(response, await starter.change("DeployApp", request))
+    async with variables.store_secrets(context.secrets):
+        run = _with_location(response, await starter.change("DeployApp", request))
     return RetryAccepted(description=description, **run.model_dump())
 
 
@@ -229,6 +235,26 @@ async def cancel_change(app: AppName, context: ContextDep, starter: StarterDep, 
     """Cancel the change in progress and roll back its effects."""
     await context.store.apps.get(app)
     return _with_location(response, await starter.cancel(app))
+
+
+async def _build_deploy_request(
+    context: ApiContext, app: str, body: ChangeBody
+) -> tuple[ChangeRequest, VariableOverrides]:
+    """Validate a request to deploy or plan.
+
+    Without a fetch it keeps the running commit: after a rollback, the latest import is the commit that was undone.
+    """
+    state = await context.store.apps.get(app)
+    validate_override_values(body.settings)
+    await check_secrets_exist(context.secrets, body.secrets.values())
+    if body.fetch and body.commit:
+        raise InvalidInput("A commit cannot be combined with a fetch.", where="commit", hint="Set `fetch` to false.")
+    variables = await convert_variables(context.secrets, state, body)
+    commit = "" if body.fetch else body.commit or state.commit or ""
+    request = ChangeRequest(
+        app=app, commit=commit, **body.model_dump(exclude={"commit", *VariablesBody.model_fields})
+    )
+    return variables.add_to(request), variables
 
 
 def _check_retryable(app: str, previous: ChangeRequest | None) -> None:

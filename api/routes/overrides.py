@@ -33,6 +33,7 @@ async def patch_overrides(app: AppName, patch: OverridesPatch, context: ContextD
         values=_merge(old.values, patch.values, patch.secrets),
         secrets=_merge(old.secrets, patch.secrets, patch.values),
         observed={key: value for key, value in old.observed.items() if key not in patch.values},
+        pending=old.pending,
     )
     await context.store.apps.set_overrides(app, settings)
     return settings
@@ -41,4 +42,4 @@ async def patch_overrides(app: AppName, patch: OverridesPatch, context: ContextD
 def _merge(old: dict[str, str], new: dict[str, str | None], other: dict[str, str | None]) -> dict[str, str]:
     taken = {key for key, value in other.items() if value is not None}
     merged = old | new
-    return {k: v for k, v in merged.items() if v is not None and (k not in taken or k in new)}
+    return {k: v for k, v in merged.items() if (v if k in new else k not in taken) and v is not None}

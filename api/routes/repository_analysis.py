@@ -10,8 +10,9 @@ from api.deps import ContextDep
 from api.errors import error_responses
 from api.permissions import require
 from api.schemas.analysis import AnalysisDocument
-from api.schemas.requests import PlainText, SecretName, build_git_source
+from api.schemas.requests import PlainText, SecretName, VariablesBody, build_git_source
 from api.validation.reference_checks import check_credential_exists
+from api.variables import split_variables
 from iarnet.analysis.json_output import analysis_to_json
 from iarnet.errors import (
     AccessDenied,
@@ -25,14 +26,14 @@ from iarnet.errors import (
     SourceError,
     SourceTooLarge,
 )
-from iarnet.models.base import Value
+from iarnet.models.variables import create_placeholder_references
 
 router = APIRouter(prefix="/api/v1/analyses", tags=["analysis"])
 
 _ANALYSIS_TIMEOUT_S = 300.0
 
 
-class AnalysisBody(Value):
+class AnalysisBody(VariablesBody):
     """Repository to analyze. `ref` is a branch, tag or commit; `credential` names a stored secret."""
 
     url: str = Field(min_length=1, max_length=2048, examples=["https://github.com/user/shop.git"])
@@ -56,9 +57,11 @@ async def analyze_repository(body: AnalysisBody, context: ContextDep) -> JSONRes
     """Detect a repository's components and return the analysis directly. Nothing is stored."""
     git = build_git_source(body.url, body.ref, body.credential, body.subdir)
     await check_credential_exists(context.secrets, body.credential)
+    plain, secret = split_variables(body)
+    variables = {**plain, **create_placeholder_references(secret)}
     try:
         async with asyncio.timeout(_ANALYSIS_TIMEOUT_S):
-            return JSONResponse(analysis_to_json(await context.analyze(git)))
+            return JSONResponse(analysis_to_json(await context.analyze(git, variables)))
     except TimeoutError:
         hint = f"Import the repository, which has no such timeout: `iarnet import {body.url}`."
         raise PrerequisiteMissing("The analysis timed out.", where=body.url, hint=hint) from None

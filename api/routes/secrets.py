@@ -10,6 +10,7 @@ from api.schemas.requests import SecretBody, SecretName
 from api.views.secret_usage import find_outdated_apps, find_secret_references
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
+from iarnet.models.variables import is_variable_secret
 
 router = APIRouter(prefix="/api/v1/secrets", tags=["secrets"])
 
@@ -35,8 +36,8 @@ class StoredSecret(Value):
     dependencies=[require("secret.list", "secret")],
 )
 async def list_secrets(context: ContextDep) -> SecretNames:
-    """Return the names of all secrets."""
-    return SecretNames(names=await context.secrets.names())
+    """Return the names of all secrets, except those of secret variables."""
+    return SecretNames(names=[name for name in await context.secrets.names() if not is_variable_secret(name)])
 
 
 @router.put(

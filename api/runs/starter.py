@@ -82,8 +82,10 @@ class WorkflowStarter:
         )
 
     async def analyze_app(self, request: AnalyzeRequest) -> RunAccepted:
-        """Start an analysis, or join the running analysis of the same commit."""
+        """Start an analysis, or join the running analysis of the same commit unless the request has variables."""
         run_id = f"analyze.{request.app}.{request.commit[:12]}"
+        if request.settings or request.secrets:
+            run_id += f".{secrets.token_hex(6)}"
         return await self._start_or_join("AnalyzeApp", request, run_id, request.app, f"analyze {request.app}")
 
     async def plan(self, request: ChangeRequest) -> RunAccepted:

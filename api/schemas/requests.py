@@ -11,6 +11,7 @@ from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, StrictBool
 from iarnet.models.domains import CertificateKind
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import DomainName, RouteBackend
+from iarnet.models.variables import VARIABLE_NAME_PATTERN
 from iarnet.models.workflow_io import FailurePolicy
 from iarnet.sources.url import parse_repository_url, validate_ref
 
@@ -35,6 +36,12 @@ OverrideMap = Annotated[
 ]
 SecretMap = Annotated[
     dict[OverrideKey, SecretName], Field(max_length=1000, examples=[{"web.env.API_KEY": "shop/api-key"}])
+]
+VariableName = Annotated[str, StringConstraints(pattern=f"^{VARIABLE_NAME_PATTERN}$"), Field(examples=["LOG_LEVEL"])]
+VariableMap = Annotated[dict[VariableName, OverrideValue], Field(max_length=1000, examples=[{"LOG_LEVEL": "debug"}])]
+SecretVariableMap = Annotated[
+    dict[VariableName, OverrideValue],
+    Field(max_length=1000, examples=[{"DB_PASSWORD": "correct-horse"}], repr=False),
 ]
 EndpointWeight = Annotated[int, Field(ge=1, le=10_000, examples=[100]), STRICT_NUMBER]
 PortOrFirst = Annotated[int, Field(ge=0, le=65535), STRICT_NUMBER]
@@ -95,18 +102,44 @@ class ImportBody(Value):
     credential: SecretName | None = None
 
 
-class ChangeBody(Value):
-    """Deployment request. `settings` and `secrets` are merged into the application's overrides."""
+class VariablesBody(Value):
+    """Application variables. The values in `secret_env` are stored encrypted and never returned."""
+
+    env: VariableMap = {}
+    secret_env: SecretVariableMap = {}
+    compose_files: tuple[PlainText, ...] = Field(
+        default=(),
+        max_length=20,
+        description="Compose files to merge, in order, relative to the application's directory. Sets `COMPOSE_FILE`.",
+    )
+
+
+class EnvPatch(Value):
+    """Variables to set and remove, for `component` or else for the application."""
+
+    component: ComponentName | None = None
+    env: VariableMap = {}
+    secret_env: SecretVariableMap = {}
+    unset: tuple[VariableName, ...] = Field(default=(), max_length=1000)
+
+
+class ChangeBody(VariablesBody):
+    """Deployment request. `settings`, `secrets` and the variables are merged into the application's overrides."""
 
     components: tuple[ComponentName, ...] = Field(default=(), max_length=1000)
     settings: OverrideMap = {}
     secrets: SecretMap = {}
     on_failure: FailurePolicy = "auto"
     fetch: StrictBoolean = Field(default=True, description="Fetch the latest commit first.")
+    commit: Annotated[str, StringConstraints(pattern=r"^[0-9a-f]{40}([0-9a-f]{24})?$")] | None = Field(
+        default=None,
+        description="Imported commit to deploy if `fetch` is false. Defaults to the running commit or, if there is "
+        "none, to the latest import.",
+    )
 
 
-class RetryBody(Value):
-    """Changes to the request that is retried. `settings` and `secrets` are merged into its overrides."""
+class RetryBody(VariablesBody):
+    """Changes to the request that is retried. `settings`, `secrets` and the variables are merged into it."""
 
     settings: OverrideMap = {}
     secrets: SecretMap = {}

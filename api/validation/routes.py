@@ -38,7 +38,8 @@ async def load_components(store: Store, app: str) -> dict[str, Component]:
 
     Raises `NotFound` or `Conflict`.
     """
-    source = await load_current_revision(store, await store.apps.get(app)) or await find_latest_analysis(store, app)
+    state = await store.apps.get(app)
+    source = await load_current_revision(store, state) or await find_latest_analysis(store, state)
     if source is None:
         hint = f"iarnet deploy {app}"
         raise Conflict(f"Application {app!r} has no components yet.", where=app, hint=hint)

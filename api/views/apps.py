@@ -8,6 +8,7 @@ from pydantic import Field
 
 from api.context import ApiContext
 from api.runs.status import WorkflowRunMonitor
+from iarnet.analysis_service.cache import find_analysis
 from iarnet.models.analysis import Analysis, AnalysisWarning
 from iarnet.models.app import App, AppStatus, Revision
 from iarnet.models.base import Timestamp, Value
@@ -19,6 +20,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
+from iarnet.models.variables import get_app_variables
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
@@ -130,7 +132,7 @@ async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str
         app=app,
         revision=revision,
         extra_components=await _load_extra_components(store, revision, instances) if revision else (),
-        analysis=await find_latest_analysis(store, app.name),
+        analysis=await find_latest_analysis(store, app),
         deployment=deployments[0] if deployments else None,
         instances=instances,
         services=await store.traffic.list_services(app.name),
@@ -154,10 +156,13 @@ async def load_current_revision(store: Store, app: App) -> Revision | None:
     return next(iter(await store.revisions.list(app.name, limit=1)), None)
 
 
-async def find_latest_analysis(store: Store, app: str) -> Analysis | None:
-    """Return the analysis of the latest import, if there is one."""
-    source = await store.revisions.get_source(app)
-    return await store.revisions.get_analysis(app, source.app_tree) if source else None
+async def find_latest_analysis(store: Store, app: App) -> Analysis | None:
+    """Return the analysis of the latest import with the stored variables, or else without any, or None."""
+    if (source := await store.revisions.get_source(app.name)) is None:
+        return None
+    variables = get_app_variables(app.settings)
+    analysis = await find_analysis(store, source, variables)
+    return await find_analysis(store, source, {}) if variables and analysis is None else analysis
 
 
 def map_provider_hosts(states: Iterable[ProviderState]) -> dict[str, str]:

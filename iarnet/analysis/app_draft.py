@@ -8,7 +8,7 @@ from iarnet.analysis.base import FieldEvidence, ProjectProfile
 from iarnet.analysis.component_names import make_unique_name, to_component_name
 from iarnet.analysis.dockerfiles.instructions import insert_before_user_instruction, runtime_uid
 from iarnet.analysis.service_catalog import BackingService
-from iarnet.models.analysis import AnalysisWarning, Evidence
+from iarnet.models.analysis import AnalysisWarning, ComposeVariables, Evidence
 from iarnet.models.component import BuildSpec, Component, EnvVar, Volume
 from iarnet.models.container import ContainerFile
 from iarnet.models.edge import Edge
@@ -209,6 +209,7 @@ class AppDraft:
     warnings: list[AnalysisWarning] = field(default_factory=list)
     declared_by: str = ""
     declared_dir: str = ""
+    compose_variables: ComposeVariables = field(default_factory=ComposeVariables)
 
     def names(self) -> list[str]:
         """Return the names of all components."""

@@ -5,12 +5,12 @@ A *declaration reader* parses a file that declares components (`iarnet.yaml`, a 
 precedence, an ecosystem fills in the gaps, and a conflict becomes a warning.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeVar
 
 from iarnet.analysis.dockerfiles.compile_stages import CompileStages
-from iarnet.models.analysis import AnalysisWarning
+from iarnet.models.analysis import AnalysisWarning, ComposeVariables
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Port
 from iarnet.models.edge import Edge
 from iarnet.models.resources import Resources
@@ -21,8 +21,11 @@ CachedT = TypeVar("CachedT")
 class RepoFiles(Protocol):
     """A cached, read-only view of a source tree with a limit on the bytes read.
 
-    Paths are relative, use `/` as the separator and have no leading `./`.
+    Paths are relative, use `/` as the separator and have no leading `./`. `variables` are the application variables,
+    which stand for the `.env` file that is kept out of the repository.
     """
+
+    variables: Mapping[str, str]
 
     def paths(self, root: str = ".", depth: int | None = None) -> list[str]:
         """Return the sorted full paths of the files under `root`, excluding vendored and generated directories.
@@ -187,6 +190,7 @@ class DeclarationResult:
     edge_evidence: list[FieldEvidence] = field(default_factory=list)
     warnings: list[AnalysisWarning] = field(default_factory=list)
     scope_dir: str = ""
+    compose_variables: ComposeVariables = field(default_factory=ComposeVariables)
 
 
 class DeclarationReader(Protocol):

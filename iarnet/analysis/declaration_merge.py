@@ -26,6 +26,8 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
             continue
         if app.drafts:
             _supplement(app, declaration, reader.name)
+        elif declaration.compose_variables.missing and not declaration.components:
+            return AppDraft(warnings=declaration.warnings, compose_variables=declaration.compose_variables)
         elif declaration.components:
             _adopt_declaration(app, declaration, reader.name)
             app.declared_dir = _scope_dir(declaration)
@@ -33,7 +35,8 @@ def merge_declarations(files: RepoFiles, readers: Sequence[DeclarationReader]) -
                 app.declared_by = reader.name
         else:
             app.warnings += declaration.warnings
-    _check_roots(files, app)
+    if not app.compose_variables.missing:  # A missing variable may be part of a path, and is reported instead.
+        _check_roots(files, app)
     return app
 
 
@@ -70,6 +73,7 @@ def _has_code(component: DeclaredComponent) -> bool:
 def _adopt_declaration(app: AppDraft, declaration: DeclarationResult, detector: str) -> None:
     app.drafts = [to_component_draft(component, detector) for component in declaration.components]
     app.edges = list(declaration.edges)
+    app.compose_variables = declaration.compose_variables
     app.evidence += [to_edge_evidence(source, detector) for source in declaration.edge_evidence]
     app.warnings += declaration.warnings
 

@@ -1,6 +1,7 @@
 """The analysis entry point: turns a source tree into components, edges and the evidence for each."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 
 from pydantic import ValidationError
 
@@ -123,30 +124,41 @@ def analyze(
     tree: SourceTree,
     ecosystems: Sequence[EcosystemDetector] = ECOSYSTEMS,
     readers: Sequence[DeclarationReader] = DECLARATION_READERS,
+    *,
+    variables: Mapping[str, str] | None = None,
 ) -> Analysis:
-    """Analyze a source tree without running any of its code. The same tree always gives the same result.
+    """Analyze a source tree without running any of its code. The same input always gives the same result.
 
     Args:
         tree: The repository's files.
         ecosystems: Project detectors, highest priority first.
         readers: Declaration readers, highest priority first.
+        variables: The application variables, with references in place of secret values.
 
     Raises:
         InvalidComponent: A declaration is invalid. The error includes the file and line.
         NothingToRun: No component was found.
     """
-    files = CachedRepoFiles(tree)
-    app = _detect_components(files, ecosystems, readers)
-    for run_pass in PASSES:
-        run_pass(files, app)
-    return _build_analysis(tree.hash, files, app)
+    files = CachedRepoFiles(tree, variables=variables)
+    app = merge_declarations(files, readers)
+    missing = app.compose_variables.missing
+    # A missing variable can make a declaration invalid. Then only the cause is reported.
+    with suppress(*((InvalidComponent,) if missing else ())):
+        if app.drafts or not missing:
+            _detect_components(files, app, ecosystems, readers)
+            for run_pass in PASSES:
+                run_pass(files, app)
+            return _build_analysis(tree.hash, files, app)
+    return _build_analysis(tree.hash, files, AppDraft(warnings=app.warnings, compose_variables=app.compose_variables))
 
 
 def _detect_components(
-    files: CachedRepoFiles, ecosystems: Sequence[EcosystemDetector], readers: Sequence[DeclarationReader]
-) -> AppDraft:
-    """Find the components, from declarations and from the source code."""
-    app = merge_declarations(files, readers)
+    files: CachedRepoFiles,
+    app: AppDraft,
+    ecosystems: Sequence[EcosystemDetector],
+    readers: Sequence[DeclarationReader],
+) -> None:
+    """Complete the declared components, and find the others in the source code."""
     drop_dev_containers(app)
     detect_project = ProjectDetector(files, ecosystems)
     build_images_from_source(files, detect_project, app)
@@ -157,7 +169,6 @@ def _detect_components(
     enrich_components(files, detect_project, app)
     add_nginx_proxies(files, app)
     assign_default_ports(files, app)
-    return app
 
 
 def _check_component_count(
@@ -193,6 +204,7 @@ def _build_analysis(tree: str, files: CachedRepoFiles, app: AppDraft) -> Analysi
         edges=tuple(sorted(app.edges, key=lambda edge: (edge.from_, edge.to))),
         evidence=(*(e for draft in app.drafts for e in draft.evidence), *app.evidence)[:MAX_EVIDENCE],
         warnings=tuple(dict.fromkeys(warnings))[:MAX_WARNINGS],
+        compose_variables=app.compose_variables,
     )
 
 

@@ -117,7 +117,7 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
             is_weak = value is not None and (
                 is_placeholder_value(value) or _GUESSABLE_KEY.fullmatch(value) is not None
             )
-            if key and is_weak and value_counts[value] == 1:
+            if key and is_weak and value_counts[value] == 1 and value not in files.variables.values():
                 draft.env.pop(name)
             if key:
                 times = 3 if name in long_keys else 1 + name.endswith("_BASE")

@@ -1,6 +1,7 @@
 """Overrides of analysis results, such as `web.replicas=2` or `api.env.DEBUG=1`.
 
 A user's override takes precedence over a value observed at startup, and both take precedence over the analysis.
+A component's own variable takes precedence over an application variable.
 """
 
 import re
@@ -30,11 +31,13 @@ from iarnet.models.component import (
     Port,
 )
 from iarnet.models.container import ContainerOptions
+from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_variable_key, parse_variable_key
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
+_BACKING_KINDS = ("database", "cache", "queue")
 _GROUPS = {"health": HEALTH_FIELDS, "limits": LIMIT_FIELDS, "ejection": EJECTION_FIELDS}
 
 
@@ -46,11 +49,11 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
     Raises:
         InvalidInput: A component or field is unknown, or a value is malformed.
     """
-    components = {component.name: component for component in analysis.components}
+    components = {c.name: _with_app_variables(c, analysis, overrides) for c in analysis.components}
     evidence = list(analysis.evidence)
     observed = {k: v for k, v in overrides.observed.items() if k not in overrides.values}
     observed = {k: v for k, v in observed.items() if k.partition(".")[0] in components}
-    for key, value in (observed | overrides.values).items():
+    for key, value in _select_component_keys(observed | overrides.values).items():
         name, field = _parse_key(key, components)
         before = components[name].port
         components[name] = _apply_override(components[name], field, value, key)
@@ -59,7 +62,7 @@ def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
         detector = "startup" if key in observed else "user"
         visible_value = "" if ".env." in key else value
         evidence.append(Evidence(fact=key, value=visible_value, file="overrides", detector=detector))
-    for key, secret in overrides.secrets.items():
+    for key, secret in _select_component_keys(overrides.secrets).items():
         name, field = _parse_key(key, components)
         if field.startswith("file."):
             components[name] = _with_file(components[name], field.removeprefix("file."), secret, key)
@@ -82,10 +85,34 @@ def validate_override_values(values: Mapping[str, str]) -> None:
     Raises:
         InvalidInput: A field is unknown or a value is malformed.
     """
-    names = {key.partition(".")[0] for key, value in values.items() if value}
+    names = {key.partition(".")[0] for key, value in _select_component_keys(values).items() if value}
     placeholders = tuple(Component(name=name, kind="web", image="any", ports=(Port(port=80),)) for name in names)
     overrides = AppOverrides(values={key: value for key, value in values.items() if value})
     apply_overrides(Analysis(tree="", components=placeholders), overrides)
+
+
+def _with_app_variables(component: Component, analysis: Analysis, overrides: AppOverrides) -> Component:
+    """Set the application variables in a component's environment, unless it is a backing service.
+
+    A variable that the Compose project uses is left to it: `PORT` in `"${PORT}:80"` is not meant for the process.
+    """
+    if component.kind in _BACKING_KINDS and component.build is None:
+        return component
+    compose = analysis.compose_variables
+    excluded = {*COMPOSE_SETTINGS, *(compose.used if component.name in compose.components else ())}
+    for key, value in (overrides.values | overrides.secrets).items():
+        owner, name = parse_variable_key(key) or ("", "")
+        if owner == ALL_COMPONENTS and name not in excluded:
+            secret = overrides.secrets.get(key)
+            variable = EnvVar(
+                name=_env_name(f"env.{name}", key), value="{secret}" if secret else value, secret=secret
+            )
+            component = _with_env(component, variable)
+    return component
+
+
+def _select_component_keys(overrides: Mapping[str, str]) -> dict[str, str]:
+    return {key: value for key, value in overrides.items() if not key.startswith(format_variable_key(""))}
 
 
 def _parse_key(key: str, components: dict[str, Component]) -> tuple[str, str]:

@@ -2,7 +2,7 @@
 
 import re
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from operator import methodcaller
 from typing import Any
@@ -33,7 +33,10 @@ class CachedRepoFiles:
     `exhausted` is set once the byte budget is spent and a later read has returned nothing.
     """
 
-    def __init__(self, tree: SourceTree, *, budget: int = READ_BUDGET) -> None:
+    def __init__(
+        self, tree: SourceTree, *, budget: int = READ_BUDGET, variables: Mapping[str, str] | None = None
+    ) -> None:
+        self.variables = variables or {}
         self._tree = tree
         self._budget = budget
         self._texts: dict[str, str | None] = {}

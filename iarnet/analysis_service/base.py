@@ -1,6 +1,7 @@
 """The repository analyzer interface, implemented by the built-in analyzer and by the client for external ones."""
 
 import hashlib
+from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 from typing import Protocol
@@ -12,8 +13,10 @@ from iarnet.models.analysis import Analysis
 class Analyzer(Protocol):
     """A service that detects the components of a repository."""
 
-    async def analyze(self, app: str, tree: str, subdir: str) -> Analysis:
+    async def analyze(self, app: str, tree: str, subdir: str, variables: Mapping[str, str]) -> Analysis:
         """Analyze a directory of a Git tree that was fetched for the app. An empty `subdir` means the whole tree.
+
+        `variables` are the application variables, with references in place of secret values.
 
         Raises:
             NotFound: The tree or directory is not on this node.

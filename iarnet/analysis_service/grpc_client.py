@@ -37,19 +37,25 @@ class ExternalAnalyzer:
     tls: bool = False
     ca_file: Path | None = None
 
-    async def analyze(self, app: str, tree: str, subdir: str) -> Analysis:
+    async def analyze(self, app: str, tree: str, subdir: str, variables: Mapping[str, str]) -> Analysis:
         """Return the external analysis, or the built-in one with a warning if the call fails or its result is
-        invalid.
+        invalid. `variables` reach only the built-in analyzer.
         """
         try:
             response = await self._request_analysis(app, tree, subdir)
+            if _is_complete(response):
+                return response_parser.validate_analysis(response_parser.parse_analysis(response))
+            built_in = await self.fallback.analyze(app, tree, subdir, variables)
+            if built_in.compose_variables.missing:
+                return built_in
+            completed = response_parser.parse_analysis(_complete_components(response, analysis_to_json(built_in)))
             return response_parser.validate_analysis(
-                response_parser.parse_analysis(await self._complete_components(response, app, tree, subdir))
+                completed.model_copy(update={"compose_variables": built_in.compose_variables})
             )
         except (IarnetError, OSError) as error:
             reason = error.message if isinstance(error, IarnetError) else str(error)
         log.warning("external analyzer failed", address=self.address, app=app, reason=reason)
-        fallback_result = await self.fallback.analyze(app, tree, subdir)
+        fallback_result = await self.fallback.analyze(app, tree, subdir, variables)
         message = (
             f"the external analyzer at {self.address} failed ({reason.removesuffix('.')}); used the built-in "
             "analyzer instead"
@@ -94,29 +100,25 @@ class ExternalAnalyzer:
                 raise _rpc_error(error.code().name, error.details() or "", self.timeout_s) from error
         return bytes(response)
 
-    async def _complete_components(
-        self, response: dict[str, Any], app: str, tree: str, subdir: str
-    ) -> Mapping[str, Any]:
-        """Complete components that have no image or build with the built-in analyzer's component of the same name.
 
-        The documented messages don't describe how a component is built.
-        """
-        components = response.get("components", [])
-        if not components:
-            raise InvalidInput("The response contains no components.")
-        if all(_has_image_or_build(each) for each in components):
-            return response
-        built_in = analysis_to_json(await self.fallback.analyze(app, tree, subdir))
-        built_in_components = {each["id"]: each for each in built_in["components"]}
-        completed = [
-            each if _has_image_or_build(each) else _merge_with_built_in(built_in_components, each)
-            for each in components
-        ]
-        return {
-            **response,
-            "components": completed,
-            "evidence": [*response.get("evidence", []), *built_in["evidence"]],
-        }
+def _is_complete(response: Mapping[str, Any]) -> bool:
+    """Return whether every component has an image or a build. Raises `InvalidInput` if there are none."""
+    if not response.get("components"):
+        raise InvalidInput("The response contains no components.")
+    return all(_has_image_or_build(each) for each in response["components"])
+
+
+def _complete_components(response: Mapping[str, Any], built_in: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Complete components that have no image or build with the built-in analyzer's component of the same name.
+
+    The documented messages don't describe how a component is built.
+    """
+    built_in_components = {each["id"]: each for each in built_in["components"]}
+    completed = [
+        each if _has_image_or_build(each) else _merge_with_built_in(built_in_components, each)
+        for each in response["components"]
+    ]
+    return {**response, "components": completed, "evidence": [*response.get("evidence", []), *built_in["evidence"]]}
 
 
 def _has_image_or_build(component: Mapping[str, Any]) -> bool:

@@ -1,7 +1,7 @@
 """One-off analysis of a repository, without importing it or leaving files behind."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from iarnet.analysis_service.base import Analyzer
@@ -31,10 +31,10 @@ class OneOffAnalyzer:
         self._analyzer = analyzer
         self._semaphore = asyncio.Semaphore(_MAX_CONCURRENT)
 
-    async def analyze(self, git: GitSource) -> Analysis:
+    async def analyze(self, git: GitSource, variables: Mapping[str, str]) -> Analysis:
         """Fetch and analyze a repository. Errors of the fetch and of the analyzer propagate."""
         async with self._semaphore, self._temp_dirs.create() as directory:
             sources = self._sources(directory)
             source = await sources.fetch(_APP_NAME, git, await sources.resolve(git))
-            analysis = await self._analyzer(sources).analyze(_APP_NAME, source.tree, git.subdir)
+            analysis = await self._analyzer(sources).analyze(_APP_NAME, source.tree, git.subdir, variables)
             return analysis.model_copy(update={"tree": source.app_tree})

@@ -56,7 +56,9 @@ OnFailureOption = Annotated[
         "retry, auto reuses the policy of the retried deployment.",
     ),
 ]
-FetchOption = Annotated[bool, typer.Option("--fetch/--no-fetch", help="Fetch the latest commit first.")]
+FetchOption = Annotated[
+    bool, typer.Option("--fetch/--no-fetch", help="Fetch the latest commit first, or keep the running commit.")
+]
 DetachOption = Annotated[bool, typer.Option("--detach", "-d", help="Return without waiting for the result.")]
 YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation prompt.")]
 NameOption = Annotated[

@@ -41,6 +41,10 @@ class ApiClient:
         """Send a PUT request and return the decoded JSON, if any."""
         return self._call("PUT", path, {}, body)
 
+    def patch(self, *path: str, body: Any) -> Any:
+        """Send a PATCH request and return the decoded JSON."""
+        return self._call("PATCH", path, {}, body)
+
     def delete(self, *path: str, **query: Any) -> Any:
         """Send a DELETE request and return the decoded JSON, if any."""
         return self._call("DELETE", path, query)

@@ -17,6 +17,7 @@ from iarnet.cli.commands import (
     changes,
     doctor,
     domains,
+    env,
     events,
     exec,
     logs,
@@ -39,7 +40,7 @@ GLOBAL_OPTIONS = {"--json": 0, "--server": 1, "--token": 1, "--config": 1, "--da
 _EPILOG = "Global options: --json, --server, --token, --config, --data-dir. See `iarnet --help`."
 HELP_SECTIONS = {
     "Deploy": ("deploy", "import", "analyze", "plan", "retry", "rollback", "cancel"),
-    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "secrets", "volumes"),
+    "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
     "Node and providers": ("up", "api", "worker", "providers", "reconcile", "doctor", "config", "version"),
@@ -191,6 +192,14 @@ def _build_app() -> typer.Typer:
             ls=domains.list_domains,
             add=domains.add_domain,
             rm=domains.remove_domain,
+        ),
+        _build_group(
+            "env",
+            "List and manage environment variables.",
+            ls=env.list_variables,
+            set=env.set_variables,
+            unset=env.unset_variables,
+            **{"import": env.import_variables},
         ),
         _build_group(
             "secrets",

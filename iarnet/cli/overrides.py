@@ -37,6 +37,8 @@ def _parse_option(session: CliSession, app: str, texts: Sequence[str] | None, op
             hint = f"Use `{option} {shlex.quote(corrected)}`." + (
                 f" Components: {', '.join(names)}." if names[1:] else ""
             )
+            if option == "--set" and not short["component"] and not key.islower():
+                hint += f" For the whole application, use `--env {key}=VALUE`."
             raise InvalidInput(
                 f"Invalid key `{key}`: expected COMPONENT.FIELD or COMPONENT.env.NAME.", where=option, hint=hint
             )

@@ -6,7 +6,7 @@ _SYNONYMS = (
     ("status APP --revisions", "releases revisions history"),
     ("status APP --deployments", "deployments history"),
     ("deploy URL", "run launch create apply push install"),
-    ("deploy APP --set COMPONENT.env.NAME=VALUE", "env set"),
+    ("env set APP NAME=VALUE", "set variables"),
     ("exec APP COMPONENT COMMAND", "run shell ssh sh bash console attach"),
     ("logs APP --follow", "tail"),
     ("stop APP", "down kill pause"),

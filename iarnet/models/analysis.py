@@ -30,6 +30,10 @@ def format_location(file: str, line: int | None) -> str:
     return f"{file}:{line}" if line else file
 
 
+OVERRIDE_MERGED_WARNING = "override-merged"
+"""Code of the warning that a Compose override file was merged by default."""
+
+
 class AnalysisWarning(Value):
     """A finding that the user should review, such as a conflict, an assumption or unsupported syntax."""
 
@@ -40,10 +44,32 @@ class AnalysisWarning(Value):
     severity: Literal["info", "warning"] = "warning"
 
 
+class RequiredVariable(Value):
+    """A variable that a Compose file requires (`${NAME:?message}`), and the place where it does."""
+
+    name: str
+    message: str = ""
+    file: str
+    line: int
+
+
+class ComposeVariables(Value):
+    """How a Compose project uses the application variables.
+
+    The project itself decides which of its `components` get the variables in `used`. `missing` lists the required
+    variables that have no value; the analysis cannot be deployed then, and may have no components.
+    """
+
+    components: tuple[str, ...] = ()
+    used: tuple[str, ...] = ()
+    missing: tuple[RequiredVariable, ...] = ()
+
+
 class Analysis(Value):
     """Components and dependencies detected in a source tree.
 
-    `tree` identifies the analyzed Git tree. The same tree and `analyzer_digest` always produce the same result.
+    `tree` identifies the analyzed Git tree. The same tree, `variables_digest` and `analyzer_digest` always produce
+    the same result.
     """
 
     tree: str
@@ -53,3 +79,5 @@ class Analysis(Value):
     warnings: tuple[AnalysisWarning, ...] = ()
     version: int = 1
     analyzer_digest: str = ""
+    variables_digest: str = ""
+    compose_variables: ComposeVariables = ComposeVariables()

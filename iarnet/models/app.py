@@ -16,14 +16,16 @@ AppStatus = Literal["idle", "deploying", "running", "degraded", "stopping", "sto
 class AppOverrides(Value):
     """Changes that a user applies to an app without a commit. They take precedence over the analysis.
 
-    Keys are `component.field` (such as `web.replicas`) or `component.env.NAME`. `secrets` maps `component.env.NAME`
-    to the name of a stored secret. `observed` holds corrections that were detected at startup rather than set by a
-    user, such as `web.port`.
+    Keys are `component.field` (such as `web.replicas`), `component.env.NAME`, or `*.env.NAME` for an application
+    variable. `secrets` maps the key of a variable to the name of a stored secret. `observed` holds corrections that
+    were detected at startup rather than set by a user, such as `web.port`. `pending` lists the keys that were set or
+    removed while the app was not running, which its next start applies.
     """
 
     values: dict[str, str] = Field(default={}, examples=[{"web.replicas": "2"}])
     secrets: dict[str, str] = {}
     observed: dict[str, str] = {}
+    pending: tuple[str, ...] = ()
 
 
 class App(Value):

@@ -9,7 +9,9 @@ from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
 from iarnet.models.traffic import ServedPort
 
-ChangeCause = Literal["deploy", "heal", "scale", "migrate", "rollback", "retry", "recover", "stop", "start", "delete"]
+ChangeCause = Literal[
+    "deploy", "heal", "scale", "migrate", "rollback", "retry", "recover", "stop", "start", "delete", "configure"
+]
 OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
 
 

@@ -29,10 +29,17 @@ class ImportAppResult(Value):
 
 
 class AnalyzeRequest(WorkflowRequest):
-    """Input of `AnalyzeApp`. Without `commit`, the most recent import is analyzed."""
+    """Input of `AnalyzeApp`. Without `commit`, the most recent import is analyzed.
+
+    `settings`, `secrets` and `empty_settings` change the application variables as in a `ChangeRequest`, but only for
+    this analysis.
+    """
 
     app: AppName
     commit: str = ""
+    settings: dict[str, str] = {}
+    secrets: dict[str, str] = {}
+    empty_settings: tuple[str, ...] = ()
 
 
 class AnalyzeResult(Value):
@@ -45,6 +52,7 @@ class AnalyzeResult(Value):
     edges: int
     warnings: tuple[str, ...] = ()
     cached: bool
+    variables_digest: str = ""
 
 
 class SelectProvidersRequest(WorkflowRequest):
@@ -64,24 +72,37 @@ class ChangeRequest(WorkflowRequest):
 
     `revision` deploys an existing revision (rollback) instead of creating one. Combined with `settings` or `secrets`,
     it deploys a copy that differs only in those overrides (scale). `fetch` checks for a new commit first.
-    `components` restricts the deployment to these components and their dependencies. `settings`, `secrets` and
-    `observed` are merged into the app's overrides. The `on_failure` policy `auto` means `rollback` if an older
-    revision is running, and `hold` otherwise.
+    Without it, `commit` selects an imported commit, by default the most recent import. `components` restricts the
+    deployment to these components and their dependencies. `settings`, `secrets` and `observed` are merged into the
+    app's overrides; an empty value removes an override unless its key is in `empty_settings`. The `on_failure` policy
+    `auto` means `rollback` if an older revision is running, and `hold` otherwise.
     """
 
     app: AppName
     git: GitSource | None = None
     cause: ChangeCause = "deploy"
     fetch: bool = True
+    commit: str = ""
     revision: int | None = None
     components: tuple[str, ...] = ()
     settings: dict[str, str] = {}
     secrets: dict[str, str] = {}
+    empty_settings: tuple[str, ...] = ()
     observed: dict[str, str] = {}
     on_failure: FailurePolicy = "auto"
     avoid_providers: tuple[str, ...] = ()
     keep_data: bool = True
     request_id: str = ""
+
+    def to_analyze_request(self, commit: str) -> AnalyzeRequest:
+        """Return the request to analyze a commit with the variables of this change."""
+        return AnalyzeRequest(
+            app=self.app,
+            commit=commit,
+            settings=self.settings,
+            secrets=self.secrets,
+            empty_settings=self.empty_settings,
+        )
 
 
 class ChangeResult(Value):

@@ -4,12 +4,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
 from iarnet.errors import InvalidComponent, MissingVariable
+from iarnet.models.analysis import RequiredVariable
 from iarnet.models.app import Revision
 from iarnet.models.component import BROWSER_ENV_PREFIXES, UNPRIVILEGED_CAPABILITIES, Component, EnvVar
 from iarnet.models.container import ContainerFile, is_ipv4_address
 from iarnet.models.edge import Edge
 from iarnet.models.image import is_locally_built
 from iarnet.models.instance import InstanceSpec, PortBinding
+from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.planning.public_urls import rewrite_public_urls
 from iarnet.planning.workload_bounds import clamp_health_check, clamp_ulimits
 from iarnet.secrets.base import app_secret_prefix
@@ -35,7 +37,11 @@ def with_build_args(component: Component) -> Component:
     These are the variables embedded in front-end assets and those that the generated Dockerfile declares with `ARG`.
     Explicitly declared build arguments take precedence.
     """
-    plain = {env.name: env.value for env in component.env if env.value is not None and env.secret is None}
+    plain = {
+        env.name: env.value
+        for env in component.env
+        if env.value is not None and env.secret is None and not SECRET_REFERENCE.search(env.value)
+    }
     dockerfile = (component.build and component.build.dockerfile_inline) or ""
     build_args = {
         name: value
@@ -46,6 +52,20 @@ def with_build_args(component: Component) -> Component:
         return component
     build = component.build.model_copy(update={"args": build_args | component.build.args})
     return component.model_copy(update={"build": build})
+
+
+def check_required_variables(app: str, missing: Sequence[RequiredVariable]) -> None:
+    """Raise `MissingVariable`, naming all of them, if variables that a Compose file requires have no value."""
+    if not missing:
+        return
+    described = (f"{each.name} ({each.file}:{each.line}){each.message and f': {each.message}'}" for each in missing)
+    assignments = [f"{each.name}=VALUE" for each in missing]
+    raise MissingVariable(
+        f"Required variables are not set: {'; '.join(described).removesuffix('.')}.",
+        where=f"{missing[0].file}:{missing[0].line}",
+        hint=f"Run `iarnet env set {app} {' '.join(assignments)}` (with --secret for secrets) before you deploy, or "
+        f"repeat the deployment with `--env {' --env '.join(assignments)}`.",
+    )
 
 
 def validate_component(app: str, component: Component) -> None:

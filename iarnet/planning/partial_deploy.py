@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from iarnet.errors import InvalidInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
+from iarnet.models.variables import ALL_COMPONENTS
 from iarnet.models.workflow_io import ChangeRequest
 
 _SCALING_FIELDS = ("replicas", "cpu", "memory", "storage", "gpu")
@@ -51,6 +52,13 @@ def validate_skipped_overrides(old: Revision, request: ChangeRequest) -> None:
     """
     for key, value in (request.settings | request.secrets).items():
         name, _, field = key.partition(".")
+        if name == ALL_COMPONENTS and (skipped := [c for c in old.skipped_components if old.get_component(c)]):
+            raise InvalidInput(
+                f"An application variable cannot be changed on its own: the last deployment skipped "
+                f"{', '.join(skipped)}.",
+                where=field.removeprefix("env."),
+                hint=f"Deploy all components first: `iarnet deploy {old.app} --no-fetch`.",
+            )
         if name in old.skipped_components and not (value and field in _SCALING_FIELDS and old.get_component(name)):
             raise InvalidInput(
                 f"{key} cannot be changed on its own: {name} was skipped in the last deployment.",

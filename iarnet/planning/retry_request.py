@@ -1,6 +1,9 @@
 """Construction of the request that retries an earlier change."""
 
+from collections.abc import Collection
+
 from iarnet.models.deployment import Deployment
+from iarnet.models.variables import ALL_COMPONENTS
 from iarnet.models.workflow_io import ChangeRequest
 
 INVALID_INPUT_CODES = ("InvalidInput", "InvalidComponent")
@@ -29,23 +32,28 @@ def trim_request_for_retry(request: ChangeRequest, deployment: Deployment) -> Ch
 
 
 def _without_overrides(request: ChangeRequest) -> ChangeRequest:
-    return request.model_copy(update={"settings": {}, "secrets": {}})
+    return request.model_copy(update={"settings": {}, "secrets": {}, "empty_settings": ()})
 
 
-def build_retry_request(previous: ChangeRequest, retry: ChangeRequest) -> ChangeRequest:
+def build_retry_request(
+    previous: ChangeRequest, retry: ChangeRequest, superseded: Collection[str] = ()
+) -> ChangeRequest:
     """Return `retry` completed with the revision, components, overrides and failure policy of `previous`.
 
-    A component for which the retry sets an override is added to the selected components.
+    A component for which the retry sets an override is added to the selected components. Overrides in
+    `superseded` were stored after `previous`, and are not repeated.
     """
     overridden = {*retry.settings, *retry.secrets}
-    components = sorted({key.partition(".")[0] for key in overridden})
+    components = sorted({key.partition(".")[0] for key in overridden} - {ALL_COMPONENTS})
 
     def merge(old: dict[str, str], new: dict[str, str]) -> dict[str, str]:
-        return {k: v for k, v in old.items() if k not in overridden} | new
+        return {k: v for k, v in old.items() if k not in overridden and k not in superseded} | new
 
     return retry.model_copy(
         update={
             "revision": previous.revision,
+            "commit": "" if retry.fetch else previous.commit,
+            "empty_settings": (*(k for k in previous.empty_settings if k not in overridden), *retry.empty_settings),
             "components": tuple(dict.fromkeys((*previous.components, *components))) if previous.components else (),
             "settings": merge(previous.settings, retry.settings),
             "secrets": merge(previous.secrets, retry.secrets),

@@ -1,8 +1,10 @@
 """The secret store interface and secret naming. All other code passes secret names, never values."""
 
+from collections.abc import Awaitable, Callable
 from typing import Protocol
 
 from iarnet.models.component import EnvVar
+from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
 
 
 def app_secret_prefix(app: str) -> str:
@@ -25,7 +27,8 @@ def credential_secret_name(credential: str) -> str:
 class SecretStore(Protocol):
     """A store of named secret values.
 
-    Names have the form `apps/{app}/{component}/{name}` (generated) or `credentials/{name}` (stored by a user).
+    Names have the form `apps/{app}/{component}/{name}` (generated), `apps/{app}/.env/{id}` (a secret variable) or
+    `credentials/{name}` (stored by a user).
     """
 
     async def put(self, name: str, value: str) -> None:
@@ -66,3 +69,16 @@ class SecretStore(Protocol):
     def redact(self, text: str) -> str:
         """Replace every secret value that this process has read or written with `***`."""
         ...
+
+
+async def resolve_secret_references(get_secret: Callable[[str], Awaitable[str]], app: str, text: str) -> str:
+    """Return `text` with each reference to a secret variable replaced with its value.
+
+    References are resolved only among the application's own variables, so a repository gains nothing by forging one.
+
+    Raises:
+        NotFound: The application has no such secret.
+    """
+    prefix = variable_secret_prefix(app)
+    values = {id: await get_secret(f"{prefix}/{id}") for id in set(SECRET_REFERENCE.findall(text))}
+    return SECRET_REFERENCE.sub(lambda found: values[found[1]], text)

@@ -156,10 +156,10 @@ class RevisionRepository(Protocol):
         ...
 
     async def save_analysis(self, app: str, analysis: Analysis) -> None:
-        """Store an analysis, replacing that of the same tree."""
+        """Store an analysis, replacing that of the same tree and variables."""
 
-    async def get_analysis(self, app: str, tree: str) -> Analysis | None:
-        """Return the analysis of a tree, or None."""
+    async def get_analysis(self, app: str, tree: str, variables_digest: str = "") -> Analysis | None:
+        """Return the analysis of a tree with the variables that have this digest, or None."""
 
     async def save(self, revision: Revision) -> None:
         """Store an immutable revision.

@@ -49,13 +49,14 @@ class SqlRevisionRepository:
         return next((source for source in found if source.tree == tree), None)
 
     async def save_analysis(self, app: str, analysis: Analysis) -> None:
-        """Upsert an analysis by app and tree."""
-        key = {"app": app, "tree": analysis.tree}
+        """Upsert an analysis by app, tree and variables."""
+        key = {"app": app, "tree": _analysis_key(analysis.tree, analysis.variables_digest)}
         await self._database.write(lambda connection: upsert_row(connection, analyses, key, {"analysis": analysis}))
 
-    async def get_analysis(self, app: str, tree: str) -> Analysis | None:
+    async def get_analysis(self, app: str, tree: str, variables_digest: str = "") -> Analysis | None:
         """Read the analysis of a tree, or None."""
-        return await self._database.read(lambda c: select_rows(c, _ANALYSES, app=app, tree=tree).scalar())
+        key = _analysis_key(tree, variables_digest)
+        return await self._database.read(lambda c: select_rows(c, _ANALYSES, app=app, tree=key).scalar())
 
     async def save(self, revision: Revision) -> None:
         """Insert a revision, or verify that the stored one has the same content."""
@@ -82,6 +83,11 @@ class SqlRevisionRepository:
         return await self._database.read(
             lambda c: [*select_rows(c, _NEWEST_REVISIONS, {"limit": limit}, app=app).scalars()]
         )
+
+
+def _analysis_key(tree: str, variables_digest: str) -> str:
+    """Put the digest first, because a tree can end in any directory name."""
+    return f"{variables_digest}@{tree}" if variables_digest else tree
 
 
 def _content(revision: Revision) -> dict[str, Any]:

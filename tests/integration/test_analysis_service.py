@@ -189,12 +189,12 @@ async def test_grpc_client_connects_over_tls(tmp_path: Path, projects: ProjectPa
             tls=True,
             ca_file=tmp_path / "ca.pem",
         )
-        assert is_analysis_reusable(await client.analyze("hello", tree, ""))
+        assert is_analysis_reusable(await client.analyze("hello", tree, "", {}))
         binary = {"token_file": tmp_path / "objects.bin"}
         (tmp_path / "objects.bin").write_bytes(b"\xff")
         none = {"token_file": tmp_path / "none"}
         for misconfiguration in ({"tls": False}, {"ca_file": None}, {"token_file": None}, none, binary):
-            assert not is_analysis_reusable(await replace(client, **misconfiguration).analyze("hello", tree, ""))
+            assert not is_analysis_reusable(await replace(client, **misconfiguration).analyze("hello", tree, "", {}))
     (tmp_path / "key.pem").unlink()
     with pytest.raises(InvalidConfig, match="read the gRPC certificate"):
         async with run_grpc_server(settings, projects, TOKEN):

@@ -6,7 +6,7 @@ The workflows are stubs with the real type names; the tests cover how they are s
 import asyncio
 import json
 import sys
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -312,7 +312,7 @@ def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets:
     async def replay(workflow_id: str, run_id: str | None) -> ReplayReport:
         raise NotFound("no such run")
 
-    async def analyze(git: GitSource) -> Analysis:
+    async def analyze(git: GitSource, variables: Mapping[str, str]) -> Analysis:
         raise NotFound("no such repository")
 
     return ApiContext(

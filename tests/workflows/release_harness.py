@@ -20,7 +20,9 @@ from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.revisions import RevisionResolver
 from activities.watches import WatchActivities
+from iarnet.analysis.engine import analyze
 from iarnet.analysis.overrides import apply_overrides
+from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import ProviderRefused, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
@@ -183,7 +185,9 @@ class ReleaseHarness:
         """Build the activities as a freshly started node does."""
         store, providers = self.store, self.providers
         sources = GitSourceStore(self._directory / "objects")
-        resolver = RevisionResolver(store, sources, self.secrets, lambda *_: "", apply_overrides, clock)
+        resolver = RevisionResolver(
+            store, sources, self.secrets, lambda *_: "", apply_overrides, clock, BuiltInAnalyzer(sources, analyze)
+        )
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         planning = PlanningActivities(store, providers, ports, resolver, NODE, NODE, clock)
         watches, monitors = self.watch_activities(), self._monitors
@@ -212,7 +216,7 @@ class ReleaseHarness:
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],
-            builds=[BuildActivities(store, UnavailableImageBuilder()).build_image],
+            builds=[BuildActivities(store, UnavailableImageBuilder(), self.secrets).build_image],
         )
 
 

@@ -1,5 +1,6 @@
 """Factories of the Git source store, the downloader and the built-in or external analyzer."""
 
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
@@ -88,13 +89,13 @@ def create_one_off_analyzer(settings: Settings, secrets: SecretStore) -> OneOffA
     )
 
 
-def run_builtin_analysis(tree: SourceTree) -> Analysis:
+def run_builtin_analysis(tree: SourceTree, *, variables: Mapping[str, str] | None = None) -> Analysis:
     """Run the built-in analysis on a source tree."""
     # Imported lazily: the language detectors are not needed to resume work after a restart.
     from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze
 
-    return analyze(tree, ecosystems=ECOSYSTEMS)
+    return analyze(tree, ecosystems=ECOSYSTEMS, variables=variables)
 
 
 def _create_temp_dirs(settings: Settings) -> TempDirectories:

@@ -32,7 +32,7 @@ from iarnet.models.activity_io import BeginChangeInput, ChangeKind, FinishChange
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
 from iarnet.models.plan import Operation, Plan
 from iarnet.models.watch_state import AutoRestartHold
-from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ChangeResult, ImportRequest
+from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
 from iarnet.planning.retry_request import trim_oversized_request
 from workflows.change.executor import PlanExecutor
 from workflows.change.progress import ProgressTracker
@@ -148,8 +148,8 @@ class ChangeSaga:
             )
             commit = imported.commit
         else:
-            commit = ""
-        analyze_request = AnalyzeRequest(app=self._request.app, commit=commit)
+            commit = self._request.commit
+        analyze_request = self._request.to_analyze_request(commit)
         if cached_commit := await workflow.execute_local_activity_method(
             DeploymentRecordActivities.get_analyzed_commit, analyze_request, **LOCAL_ACTIVITY_OPTIONS
         ):
@@ -293,7 +293,7 @@ class ChangeSaga:
                 progress=self.tracker.preview_result(status, failure),
                 failure=failure,
                 notes=(*(self._plan.notes if self._plan else ()), *(self._executor.notes if self._executor else ())),
-                reverted_overrides=(*self._request.settings, *self._request.secrets) if status == "cancelled" else (),
+                reverted_overrides=self._list_reverted_overrides(status),
                 duration_s=duration_s,
             ),
             summary=f"record: {status}",
@@ -306,6 +306,11 @@ class ChangeSaga:
         if status == "cancelled":
             raise asyncio.CancelledError
         return result
+
+    def _list_reverted_overrides(self, status: DeploymentStatus) -> tuple[str, ...]:
+        """Return the keys that are not kept: those of a cancelled change, and variables that were rolled back."""
+        reverted = status == "cancelled" or (status == "rolled-back" and self._request.cause == "configure")
+        return (*self._request.settings, *self._request.secrets) if reverted else ()
 
     async def _acquire_hold(self, plan: Plan) -> None:
         """Place a hold on the components that the plan touches.

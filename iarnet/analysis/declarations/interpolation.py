@@ -1,36 +1,73 @@
 """Variable interpolation (`${VAR:-default}`) and env files, following the Compose specification."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from io import StringIO
 
-from dotenv.parser import parse_stream
+from dotenv.parser import Binding, parse_stream
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.yaml_tree import YamlNode, resolve_plain_scalar
 
 MAX_NESTING = 10
-_SINGLE_QUOTED = re.compile(r"=\s*'")
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+
+
+class LayeredVariables(Mapping[str, str]):
+    """Variables from several sources, of which the first that has a name wins. `used` collects the names read."""
+
+    def __init__(self, *layers: Mapping[str, str]) -> None:
+        self._layers = layers
+        self.used: set[str] = set()
+
+    def __getitem__(self, name: str) -> str:
+        for layer in self._layers:
+            if name in layer:
+                self.used.add(name)
+                return layer[name]
+        raise KeyError(name)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(dict.fromkeys(name for layer in self._layers for name in layer))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+
+@dataclass(frozen=True)
+class UnsetVariable:
+    """Where a variable without a value is used. `message` is the text of `${VAR:?message}`, or None if optional."""
+
+    path: str
+    line: int
+    message: str | None = None
 
 
 class VariableInterpolator:
     """Substitutes variables and records those without a value.
 
-    `missing` maps the name of each unset variable to whether it is required (`${VAR:?error}`).
+    `missing` maps the name of each unset variable to its first use; a use that requires it takes precedence.
     """
 
     def __init__(self, variables: Mapping[str, str]) -> None:
         self._variables = variables
-        self.missing: dict[str, bool] = {}
+        self.missing: dict[str, UnsetVariable] = {}
 
     def with_defaults(self, variables: Mapping[str, str]) -> "VariableInterpolator":
         """Return an interpolator that falls back to `variables` and shares `missing` with this one."""
         if not variables:
             return self
-        inner = VariableInterpolator({**variables, **self._variables})
+        inner = VariableInterpolator(LayeredVariables(self._variables, variables))
         inner.missing = self.missing
         return inner
+
+    def record_missing(self, missing: Mapping[str, str | None], path: str, line: int) -> None:
+        """Record unset variables, each with its message if it is required, as used at a line of a file."""
+        for name, message in missing.items():
+            known = self.missing.get(name)
+            if known is None or (known.message is None and message is not None):
+                self.missing[name] = UnsetVariable(path, line, message)
 
     def apply(self, root: YamlNode) -> None:
         """Interpolate every scalar below `root` in place, only once even if it is aliased."""
@@ -42,24 +79,24 @@ class VariableInterpolator:
                 continue
             seen.add(id(node))
             if isinstance(node.value, dict):
-                pending.extend(node.value.values())
+                pending.extend(reversed(node.value.values()))
             elif isinstance(node.value, list):
-                pending.extend(node.value)
+                pending.extend(reversed(node.value))
             elif "$" in node.raw:
                 self._scalar(node)
 
     def _scalar(self, node: YamlNode) -> None:
         before = node.raw
-        missing: dict[str, bool] = {}
+        missing: dict[str, str | None] = {}
         node.raw = self.interpolate(before, missing)
         node.value = resolve_plain_scalar(node.raw) if node.plain else node.raw
-        self.missing.update(missing)
+        self.record_missing(missing, node.path, node.line)
         is_bare_variable = len(missing) == 1 and not node.raw and re.fullmatch(r"\$(\{[^{}]*\}|\w+)", before)
         if is_bare_variable:
-            node.unset = "required" if any(missing.values()) else "optional"
+            node.unset = "required" if None not in missing.values() else "optional"
 
-    def interpolate(self, text: str, missing: dict[str, bool], depth: int = 0) -> str:
-        """Return `text` with variables substituted, and add the unset ones to `missing`."""
+    def interpolate(self, text: str, missing: dict[str, str | None], depth: int = 0) -> str:
+        """Return `text` with variables substituted. Add the unset ones to `missing`, required ones with a message."""
         parts: list[str] = []
         at = 0
         while (dollar := text.find("$", at)) >= 0:
@@ -68,7 +105,7 @@ class VariableInterpolator:
             parts.append(replacement)
         return "".join([*parts, text[at:]])
 
-    def _variable(self, text: str, dollar: int, missing: dict[str, bool], depth: int) -> tuple[str, int]:
+    def _variable(self, text: str, dollar: int, missing: dict[str, str | None], depth: int) -> tuple[str, int]:
         following = text[dollar + 1 : dollar + 2]
         if following == "$":
             return "$", dollar + 2
@@ -77,16 +114,16 @@ class VariableInterpolator:
             if end is not None and depth < MAX_NESTING:
                 return self._braced(text[dollar + 2 : end], missing, depth), end + 1
         elif found := _NAME.match(text, dollar + 1):
-            return self._value(found[0], missing, required=False), found.end()
+            return self._value(found[0], missing), found.end()
         return "$", dollar + 1
 
-    def _braced(self, expression: str, missing: dict[str, bool], depth: int) -> str:
+    def _braced(self, expression: str, missing: dict[str, str | None], depth: int) -> str:
         found = _NAME.match(expression)
         if not found:
             return "${" + expression + "}"
         operator = re.match(r":?[-?+]", expression[found.end() :])
         if not operator:
-            return self._value(found[0], missing, required=False)
+            return self._value(found[0], missing)
         argument = expression[found.end() + operator.end() :]
         value = self._variables.get(found[0])
         is_set = bool(value) if operator[0].startswith(":") else value is not None
@@ -96,30 +133,53 @@ class VariableInterpolator:
             return value or ""
         if operator[0].endswith("-"):
             return self.interpolate(argument, missing, depth + 1)
-        return self._value(found[0], missing, required=True)
+        missing[found[0]] = self.interpolate(argument, {}, depth + 1)
+        return ""
 
-    def _value(self, name: str, missing: dict[str, bool], *, required: bool) -> str:
+    def _value(self, name: str, missing: dict[str, str | None]) -> str:
         value = self._variables.get(name)
         if value is None:
-            missing[name] = required
+            missing.setdefault(name, None)
         return value or ""
 
 
-def read_env_file(files: RepoFiles, path: str, variables: Mapping[str, str] | None = None) -> dict[str, str] | None:
+def read_env_file(
+    files: RepoFiles,
+    path: str,
+    variables: Mapping[str, str] | None = None,
+    project: VariableInterpolator | None = None,
+) -> dict[str, str] | None:
     """Read a file of `NAME=value` lines, skipping invalid ones. Return None if the file does not exist.
 
     If `variables` is given, values that are not single-quoted are interpolated with it and with earlier lines.
+    Required variables without a value are recorded in `project`.
     """
     text = files.text(path)
     if text is None:
         return None
     found: dict[str, str] = {}
-    for line in parse_stream(StringIO(text)):
-        if line.key and not line.error:
-            literal = variables is None or _SINGLE_QUOTED.search(line.original.string)
-            interpolator = VariableInterpolator({**found, **(variables or {})})
-            found[line.key] = (line.value or "") if literal else interpolator.interpolate(line.value or "", {})
+    interpolator = VariableInterpolator(LayeredVariables({} if variables is None else variables, found))
+    for binding in parse_stream(StringIO(text)):
+        if binding.key and not binding.error:
+            value, missing = binding.value or "", dict[str, str | None]()
+            found[binding.key] = (
+                value if variables is None or is_single_quoted(binding) else interpolator.interpolate(value, missing)
+            )
+            if project:
+                required = {name: message for name, message in missing.items() if message is not None}
+                project.record_missing(required, path, get_binding_line(binding))
     return found
+
+
+def is_single_quoted(binding: Binding) -> bool:
+    """Return whether the value of a line in an env file is in single quotes, which prevent interpolation."""
+    return binding.original.string.partition("=")[2].lstrip().startswith("'")
+
+
+def get_binding_line(binding: Binding) -> int:
+    """Return the line of an entry in an env file. The parser counts from the blank lines before it."""
+    text = binding.original.string
+    return binding.original.line + text.count("\n", 0, len(text) - len(text.lstrip()))
 
 
 def _find_closing_brace(text: str, at: int) -> int | None:

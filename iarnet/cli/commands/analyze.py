@@ -12,10 +12,18 @@ from iarnet.analysis_service.response_parser import parse_analysis
 from iarnet.cli.arguments import CredentialOption, RefOption, SubdirOption, is_app_name
 from iarnet.cli.progress import follow_run
 from iarnet.cli.session import CliSession, get_session
+from iarnet.cli.variables import (
+    ComposeFileOption,
+    EnvFileOption,
+    EnvOption,
+    SecretEnvFileOption,
+    parse_variable_options,
+)
 from iarnet.errors import NodeUnreachable, NotFound
 from iarnet.models.analysis import Analysis, format_location
 from iarnet.models.quantity import format_milli_units, format_size
 from iarnet.models.source import GitSource
+from iarnet.models.variables import create_placeholder_references, with_compose_files
 from iarnet.sources.base import SourceTree
 from iarnet.sources.directory_tree import DirectoryTree
 
@@ -42,6 +50,10 @@ def analyze(
     ref: RefOption = "",
     subdir: SubdirOption = "",
     credential: CredentialOption = None,
+    env: EnvOption = None,
+    env_files: EnvFileOption = None,
+    secret_env_files: SecretEnvFileOption = None,
+    compose_files: ComposeFileOption = None,
 ) -> None:
     """Detect the components of an application or repository.
 
@@ -49,21 +61,27 @@ def analyze(
     """
     session = get_session(ctx)
     directory = (session.cwd / Path(target).expanduser()).resolve()
+    variables = parse_variable_options(session, env, env_files, secret_env_files, compose_files)
     if is_app_name(target):
-        found = _analyze_app(session, target)
+        found = _analyze_app(session, target, variables)
     elif directory.is_dir():
-        found = asyncio.run(_analyze_directory(session, directory, ref=ref, subdir=subdir, work_tree=work_tree))
+        found = asyncio.run(
+            _analyze_directory(session, directory, variables, ref=ref, subdir=subdir, work_tree=work_tree)
+        )
     else:
-        found = _analyze_repository(session, GitSource(url=target, ref=ref, subdir=subdir, credential=credential))
+        found = _analyze_repository(
+            session, GitSource(url=target, ref=ref, subdir=subdir, credential=credential), variables
+        )
     if session.output.json:
         return session.output.print_json(analysis_to_json(found))
     return _print_analysis(session, found, explain)
 
 
-def _analyze_app(session: CliSession, app: str) -> Analysis:
+def _analyze_app(session: CliSession, app: str, variables: dict[str, Any]) -> Analysis:
     try:
-        follow_run(session, session.client.post("apps", app, "analyze"))
-        return parse_analysis(session.client.get("apps", app, "analysis"))
+        result = follow_run(session, session.client.post("apps", app, "analyze", body=variables)).result or {}
+        digest = result.get("variables_digest")
+        return parse_analysis(session.client.get("apps", app, "analysis", variables_digest=digest))
     except NotFound as error:
         if (session.cwd / app).is_dir():
             hint = f"To analyze the local directory, use ./{app}."
@@ -71,7 +89,7 @@ def _analyze_app(session: CliSession, app: str) -> Analysis:
         raise
 
 
-def _analyze_repository(session: CliSession, git: GitSource) -> Analysis:
+def _analyze_repository(session: CliSession, git: GitSource, variables: dict[str, Any]) -> Analysis:
     """Analyze on the node, which has the Git policy and credentials, or locally if no node is configured."""
     try:
         node = session.client
@@ -79,20 +97,20 @@ def _analyze_repository(session: CliSession, git: GitSource) -> Analysis:
         if git.credential:
             raise
         session.output.print_note("No node is running; fetching and analyzing locally.")
-        return asyncio.run(_fetch_and_analyze(session, git, allow_file=False))
-    return parse_analysis(node.post("analyses", body=git.model_dump(), within_s=_ANALYSIS_TIMEOUT_S))
+        return asyncio.run(_fetch_and_analyze(session, git, variables, allow_file=False))
+    return parse_analysis(node.post("analyses", body=git.model_dump() | variables, within_s=_ANALYSIS_TIMEOUT_S))
 
 
 async def _analyze_directory(
-    session: CliSession, directory: Path, *, ref: str, subdir: str, work_tree: bool
+    session: CliSession, directory: Path, variables: dict[str, Any], *, ref: str, subdir: str, work_tree: bool
 ) -> Analysis:
     top = next((p for p in (directory, *directory.parents) if _is_repository(p)), None)
     if top is None or work_tree:
-        return _run_analyzer(DirectoryTree(directory / subdir))
+        return _run_analyzer(DirectoryTree(directory / subdir), variables)
     inside = (directory / subdir).resolve().relative_to(top).as_posix()
     session.output.print_note(f"Analyzing {ref or 'HEAD'}. Use --work-tree to include uncommitted changes.")
     source = GitSource(url=f"file://{top}", ref=ref, subdir="" if inside == "." else inside)
-    return await _fetch_and_analyze(session, source, allow_file=True)
+    return await _fetch_and_analyze(session, source, variables, allow_file=True)
 
 
 def _is_repository(directory: Path) -> bool:
@@ -100,7 +118,9 @@ def _is_repository(directory: Path) -> bool:
     return (directory / ".git").exists() or all((directory / name).exists() for name in ("HEAD", "objects", "refs"))
 
 
-async def _fetch_and_analyze(session: CliSession, git: GitSource, *, allow_file: bool) -> Analysis:
+async def _fetch_and_analyze(
+    session: CliSession, git: GitSource, variables: dict[str, Any], *, allow_file: bool
+) -> Analysis:
     # Imported lazily: GitPython is slow to load.
     from iarnet.sources.git import GitFetchLimits, GitSourceStore
 
@@ -118,14 +138,17 @@ async def _fetch_and_analyze(session: CliSession, git: GitSource, *, allow_file:
         )
         source = await sources.fetch("analysis", git, await sources.resolve(git))
         tree: SourceTree = await sources.tree("analysis", source.tree)
-        return _run_analyzer(tree.subtree(git.subdir) if git.subdir else tree)
+        return _run_analyzer(tree.subtree(git.subdir) if git.subdir else tree, variables)
 
 
-def _run_analyzer(tree: SourceTree) -> Analysis:
+def _run_analyzer(tree: SourceTree, variables: dict[str, Any]) -> Analysis:
     from iarnet.analysis.ecosystems.detector_registry import ECOSYSTEMS
     from iarnet.analysis.engine import analyze as analyze_tree
 
-    return analyze_tree(tree, ECOSYSTEMS)
+    secret = variables.get("secret_env", {})
+    references = create_placeholder_references(name for name, value in secret.items() if value)
+    values = variables.get("env", {}) | dict.fromkeys(secret, "") | references
+    return analyze_tree(tree, ECOSYSTEMS, variables=with_compose_files(values, variables.get("compose_files", ())))
 
 
 def _print_analysis(session: CliSession, found: Analysis, explain: bool) -> None:

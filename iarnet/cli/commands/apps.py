@@ -23,6 +23,13 @@ from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
+from iarnet.cli.variables import (
+    ComposeFileOption,
+    EnvFileOption,
+    EnvOption,
+    SecretEnvFileOption,
+    parse_variable_options,
+)
 from iarnet.errors import InvalidInput
 
 TRAFFIC_COLUMNS = ("requests", "errors", "mean", "p95")
@@ -193,6 +200,10 @@ def show_plan(
     app: AppArgument,
     settings: SetOption = None,
     secrets: SecretOption = None,
+    env: EnvOption = None,
+    env_files: EnvFileOption = None,
+    secret_env_files: SecretEnvFileOption = None,
+    compose_files: ComposeFileOption = None,
     components: ComponentsOption = None,
     fetch: FetchOption = True,
 ) -> None:
@@ -200,6 +211,7 @@ def show_plan(
     session = get_session(ctx)
     body = {
         **parse_overrides(session, app, settings, secrets),
+        **parse_variable_options(session, env, env_files, secret_env_files, compose_files),
         "components": components or [],
         "fetch": fetch,
     }

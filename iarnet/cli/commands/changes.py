@@ -29,7 +29,15 @@ from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
+from iarnet.cli.variables import (
+    ComposeFileOption,
+    EnvFileOption,
+    EnvOption,
+    SecretEnvFileOption,
+    parse_variable_options,
+)
 from iarnet.errors import IarnetError, InvalidInput
+from iarnet.models.variables import ALL_COMPONENTS
 
 
 def deploy_app(
@@ -40,6 +48,10 @@ def deploy_app(
     ],
     settings: SetOption = None,
     secrets: SecretOption = None,
+    env: EnvOption = None,
+    env_files: EnvFileOption = None,
+    secret_env_files: SecretEnvFileOption = None,
+    compose_files: ComposeFileOption = None,
     components: ComponentsOption = None,
     on_failure: OnFailureOption = "auto",
     fetch: FetchOption = True,
@@ -56,19 +68,17 @@ def deploy_app(
     session = get_session(ctx)
     body = {
         **parse_overrides(session, app, settings, secrets),
+        **parse_variable_options(session, env, env_files, secret_env_files, compose_files),
         "components": components or [],
         "on_failure": on_failure,
         "fetch": fetch,
     }
     if not is_app_name(app):
         run = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
-        follow_run(session, run)
-        app, body["fetch"] = run["app"], False
+        app, body = run["app"], body | _follow_import(session, run)
     elif ref or credential:
-        follow_run(
-            session, session.client.post("apps", app, "import", body={"ref": ref or None, "credential": credential})
-        )
-        body["fetch"] = False
+        run = session.client.post("apps", app, "import", body={"ref": ref or None, "credential": credential})
+        body |= _follow_import(session, run)
     elif name or subdir:
         hint = "Use them with a repository: `iarnet deploy URL --name NAME`."
         raise InvalidInput("--name and --subdir can't be changed on an existing application.", where=app, hint=hint)
@@ -92,12 +102,16 @@ def retry_app(
     app: AppArgument,
     settings: SetOption = None,
     secrets: SecretOption = None,
+    env: EnvOption = None,
+    env_files: EnvFileOption = None,
+    secret_env_files: SecretEnvFileOption = None,
+    compose_files: ComposeFileOption = None,
     on_failure: OnFailureOption = "auto",
     fetch: Annotated[
         bool | None,
         typer.Option(
             "--fetch/--no-fetch",
-            help="Fetch the latest commit first. This is the default unless --set or --secret is specified.",
+            help="Fetch the latest commit first. This is the default unless overrides or variables are specified.",
             show_default=False,
         ),
     ] = None,
@@ -108,10 +122,12 @@ def retry_app(
     Healthy instances are kept, and the deployment resumes at what failed.
     """
     session = get_session(ctx)
+    variables = parse_variable_options(session, env, env_files, secret_env_files, compose_files)
     if fetch is None:
-        fetch = not (settings or secrets)
+        fetch = not (settings or secrets or variables)
     body = {
         **parse_overrides(session, validate_app_name(app), settings, secrets),
+        **variables,
         "on_failure": on_failure,
         "fetch": fetch,
     }
@@ -120,7 +136,7 @@ def retry_app(
     run = session.client.post("apps", app, "retry", body=body)
     if not session.output.json:
         session.output.print_note(run["description"])
-    _report_outcome(session, app, "retry", run, detach=detach)
+    report_outcome(session, app, "retry", run, detach=detach)
 
 
 def roll_back_app(
@@ -184,7 +200,7 @@ def delete_app(
     session = get_session(ctx)
     confirm_action(session, f"Delete {app}{' and all its data' if delete_data else ''}?", yes=yes)
     run = session.client.delete("apps", validate_app_name(app), keep_data=not delete_data)
-    _report_outcome(session, app, "delete", run, detach=detach)
+    report_outcome(session, app, "delete", run, detach=detach)
 
 
 def cancel_change(ctx: typer.Context, app: AppArgument) -> None:
@@ -194,13 +210,19 @@ def cancel_change(ctx: typer.Context, app: AppArgument) -> None:
     session.output.print_result(run, f"Cancelling {run['workflow_id']}. Check the result with `iarnet status {app}`.")
 
 
+def _follow_import(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
+    """Wait for an import, and return the request fields that deploy its commit."""
+    return {"fetch": False, "commit": (follow_run(session, run).result or {}).get("commit")}
+
+
 def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, detach: bool) -> None:
     """Start a change by posting to the application's `verb` route, and report its outcome."""
     run = session.client.post("apps", validate_app_name(app), verb, body=body)
-    _report_outcome(session, app, verb, run, detach=detach)
+    report_outcome(session, app, verb, run, detach=detach)
 
 
-def _report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
+def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:
+    """Follow a change unless `detach` is set, and print its result. Raises the error that it failed with."""
     if detach:
         link = f" ({run['url']})" if run.get("url") else ""
         return session.output.print_result(
@@ -209,7 +231,7 @@ def _report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any
     try:
         outcome = follow_run(session, run)
     except IarnetError:
-        if verb not in ("stop", "delete") and not session.output.json:
+        if verb not in ("stop", "delete", "env") and not session.output.json:
             _print_stored_overrides(session, app)
         raise
     if session.output.json:
@@ -229,7 +251,7 @@ def _print_stored_overrides(session: CliSession, app: str) -> None:
     """List the stored overrides: they outlive a failed deployment, and may make the next one fail too."""
     with suppress(IarnetError):
         settings = session.client.get("apps", app, "settings")
-        if keys := [*settings["values"], *settings["secrets"]]:
+        if keys := [k for k in (*settings["values"], *settings["secrets"]) if not k.startswith(ALL_COMPONENTS)]:
             hint = f"Remove one with `iarnet deploy {app} --set {'KEY' if keys[1:] else keys[0]}=`."
             session.output.print_note(
                 f"Stored overrides, which the next deployment applies: {', '.join(keys)}. {hint}", style="yellow"

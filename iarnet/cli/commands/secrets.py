@@ -20,7 +20,7 @@ def set_secret(ctx: typer.Context, name: _SecretArgument) -> None:
     The value is read from a prompt or from standard input, because other users can see command-line arguments.
     """
     session = get_session(ctx)
-    stored = session.client.put("secrets", name, body={"value": _read_value(session)})
+    stored = session.client.put("secrets", name, body={"value": read_secret_value(session)})
     hints = (
         f"{app} still uses the old value. Run `iarnet deploy {app} --no-fetch`." for app in stored["outdated_apps"]
     )
@@ -49,7 +49,8 @@ def delete_secret(
     session.output.print_result({"name": name, "removed": True}, f"Deleted secret {name}.")
 
 
-def _read_value(session: CliSession) -> str:
+def read_secret_value(session: CliSession) -> str:
+    """Read a value from a hidden prompt or from standard input. Raises `InvalidInput` if it is empty."""
     if sys.stdin.isatty():
         value: str = typer.prompt("Value", hide_input=True, err=True)
     else:
@@ -57,7 +58,7 @@ def _read_value(session: CliSession) -> str:
         value = sys.stdin.read().removesuffix("\n").removesuffix("\r")
     if not value:
         raise InvalidInput(
-            "The secret value is empty.",
+            "The value is empty.",
             where="standard input",
             hint="Pipe the value to standard input, or run the command in a terminal.",
         )

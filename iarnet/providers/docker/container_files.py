@@ -11,6 +11,7 @@ from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
 from iarnet.providers.docker.container_spec import directories_needing_volumes
+from iarnet.secrets.base import resolve_secret_references
 
 
 class ContainerFileCopier:
@@ -39,15 +40,16 @@ class ContainerFileCopier:
                     hint="Move the file to a subdirectory.",
                 )
             by_destination.setdefault(directory if directory in volume_backed else "/", []).append(
-                (file, await self._content(file))
+                (file, await self._content(spec.app, file))
             )
         for destination, files in by_destination.items():
             archive = _create_archive(destination, files)
             await self._engine.call(lambda c, path=destination, data=archive: c.put_archive(id, path, data))  # type: ignore[misc]
 
-    async def _content(self, file: ContainerFile) -> bytes:
+    async def _content(self, app: str, file: ContainerFile) -> bytes:
         variable = EnvVar(name="FILE", value=file.value, secret=file.secret)
-        return (await self._secrets.resolve(variable) or "").encode()
+        content = await self._secrets.resolve(variable) or ""
+        return (await resolve_secret_references(self._secrets.get, app, content)).encode()
 
 
 def _create_archive(destination: str, files: list[tuple[ContainerFile, bytes]]) -> bytes:

@@ -12,11 +12,13 @@ from iarnet.docker_engine.ssh import SshTunnel
 from iarnet.errors import Conflict, IarnetError, NotFound, ProviderUnavailable
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance, ListeningSocket, ProbeResult
+from iarnet.providers.base import SecretReader
 from iarnet.providers.docker.exec import COMMAND_NOT_FOUND_CODES, open_exec_session
 from iarnet.providers.docker.exec_stream import ExecStream
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.providers.exec_result import collect_exec_result
 from iarnet.providers.probe import Dialer, StreamPair, probe_port
+from iarnet.secrets.base import resolve_secret_references
 
 _TABLES = ("tcp", "tcp6")
 _CAT_TABLES = ["cat", *(f"/proc/net/{name}" for name in _TABLES)]
@@ -29,8 +31,11 @@ _REFUSAL_TIMEOUT_S = 0.5
 class ContainerProber:
     """Runs health checks against containers. On a remote engine it can connect through the gateway container."""
 
-    def __init__(self, engine: DockerEngineClient, gateway_container: GatewayContainer | None = None) -> None:
+    def __init__(
+        self, engine: DockerEngineClient, secrets: SecretReader, gateway_container: GatewayContainer | None = None
+    ) -> None:
         self._engine = engine
+        self._secrets = secrets
         self._gateway_container = gateway_container
 
     async def probe(self, instance: Instance, check: HealthCheck) -> ProbeResult:
@@ -86,9 +91,10 @@ class ContainerProber:
 
     async def _probe_command(self, instance: Instance, check: HealthCheck) -> ProbeResult:
         command_line = " ".join(check.command)
+        command = [await resolve_secret_references(self._secrets.get, instance.app, word) for word in check.command]
         try:
             async with asyncio.timeout(check.timeout_s):
-                code, output = await self._run(instance, check.command)
+                code, output = await self._run(instance, command)
         except TimeoutError:
             return ProbeResult(ready=False, detail=f"{command_line}: timed out after {check.timeout_s:g} s")
         suffix = f": {output.strip()[-_OUTPUT_TAIL_CHARS:]}" if output.strip() else ""

@@ -55,6 +55,7 @@ from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
 from iarnet.runtime import fault_injection
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
+from iarnet.secrets.base import resolve_secret_references
 
 _THREADS_PER_START = 4
 _SLOW_THREADS = 32
@@ -78,7 +79,7 @@ class DockerProvider:
         info: The provider's description; `check_health` updates it.
         connection: Connection to the engine.
         owner: The installation whose instances this provider runs.
-        secrets: Resolves the secrets in environment variables and files.
+        secrets: Resolves the secrets in environment variables, commands and files.
         network_pool: CIDR range for application subnets.
         publish_address: Host address on which ports are published.
         concurrency: Maximum number of concurrent container starts. More than 4 made a local engine slower.
@@ -127,7 +128,7 @@ class DockerProvider:
         self._stopper = ContainerStopper(self._slow_engine, clock)
         self.gateway_container = self._new_gateway_container()
         """The engine's gateway container, which may not exist yet; None if it is disabled."""
-        self._prober = ContainerProber(self._engine, self.gateway_container)
+        self._prober = ContainerProber(self._engine, secrets, self.gateway_container)
         self._sampler = UsageSampler(self._slow_engine)
 
     async def capacity(self) -> Capacity:
@@ -339,6 +340,9 @@ class DockerProvider:
             publish_address=self._publish_address,
             mounts=mounts,
         )
+        for key in ("Entrypoint", "Cmd"):
+            if body.get(key):
+                body[key] = await self._resolve_argv(spec.app, body[key])
         try:
             name = self._names.container(spec.name)
             created = await self._engine.call(
@@ -413,7 +417,14 @@ class DockerProvider:
 
     async def _resolve_env(self, spec: InstanceSpec) -> dict[str, str]:
         values = {env.name: await self._secrets.resolve(env) for env in spec.env}
-        return {name: value for name, value in values.items() if value is not None}
+        return {
+            name: await resolve_secret_references(self._secrets.get, spec.app, value)
+            for name, value in values.items()
+            if value is not None
+        }
+
+    async def _resolve_argv(self, app: str, argv: Sequence[str]) -> list[str]:
+        return [await resolve_secret_references(self._secrets.get, app, word) for word in argv]
 
     async def _remove_container(self, id: str) -> None:
         found = await self._engine.inspect_container(id)

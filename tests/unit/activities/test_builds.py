@@ -13,6 +13,7 @@ from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.plan import Operation
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.events import BUILD_LOG_LINES
 
 
@@ -57,7 +58,7 @@ def build_activities(
         save(lines)
 
     store: Any = SimpleNamespace(events=SimpleNamespace(save_build_log=save_build_log))
-    return BuildActivities(store, builder)
+    return BuildActivities(store, builder, EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32))
 
 
 async def build(activities: BuildActivities, alive: Callable[[], None] = lambda: None) -> None:

@@ -78,7 +78,9 @@ async def test_concurrent_import_does_not_change_deployed_commit(store: SqlStore
     source.write("iarnet.yaml", render_manifest(worker("two"))).commit()
     later = await run(activities.import_source, ImportRequest(app="shop"))
     assert later.commit != analyzed.commit
-    resolver = RevisionResolver(store, sources, secrets, lambda *_: "", apply_overrides, lambda: NOW)
+    resolver = RevisionResolver(
+        store, sources, secrets, lambda *_: "", apply_overrides, lambda: NOW, BuiltInAnalyzer(sources, analyze)
+    )
     prepare = PrepareChangeInput(
         deployment=deployment(), request=Request(app="shop"), commit=analyzed.commit, dry_run=True
     )

@@ -43,7 +43,7 @@ from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertex
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
 from tests.e2e.busybox import application, render_manifest, server, worker
-from tests.e2e.repository import Repository, repository
+from tests.e2e.repository import Repository
 from tests.stores import new_store
 from workers.wiring.gateways import NodeGateways
 
@@ -84,7 +84,15 @@ class PlanningHarness:
         for provider in self.providers.values():
             self.registry.add(provider)
         self.source_activities = SourceActivities(store, self.sources, secrets, UnavailableImageBuilder(), clock)
-        self.resolver = RevisionResolver(store, self.sources, secrets, lambda *_: "", apply_overrides, clock)
+        self.resolver = RevisionResolver(
+            store,
+            self.sources,
+            secrets,
+            lambda *_: "",
+            apply_overrides,
+            clock,
+            BuiltInAnalyzer(self.sources, analyze),
+        )
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
         self.records = DeploymentRecordActivities(
@@ -503,8 +511,7 @@ async def test_records_result_when_failed_import_deleted_app(harness: PlanningHa
 
 async def test_required_variables_can_be_set_one_at_a_time(harness: PlanningHarness, tmp_path: Path) -> None:
     await harness.set_provider_status(one="active")
-    needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
-    await harness.import_and_analyze(repository(tmp_path / "repository", compose_DOT_yaml=needs))
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", env="{A: , B: }")))
     with pytest.raises(MissingVariable) as refused:
         await harness.deploy(ChangeRequest(app="shop"))
     assert "--set web.env.A=VALUE --set web.env.B=VALUE" in refused.value.hint
@@ -544,8 +551,7 @@ async def test_rotated_secret_replaces_only_the_components_that_use_it(
 
 async def test_missing_variable_stores_only_values_of_required_ones(harness: PlanningHarness, tmp_path: Path) -> None:
     await harness.set_provider_status(one="active")
-    needs = "services:\n  web:\n    image: busybox:stable\n    environment: {A: '${A:?}', B: '${B:?}'}\n"
-    await harness.import_and_analyze(repository(tmp_path / "repository", compose_DOT_yaml=needs))
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web", env="{A: , B: }")))
     for settings in ({"web.env.A": "1", "web.env.DEBUG": "1", "web.replicas": "100"}, {"web.env.A": ""}):
         with pytest.raises(MissingVariable):
             await harness.deploy(ChangeRequest(app="shop", settings=settings))

@@ -1,6 +1,6 @@
 """Fixtures for the full API on a real store, with an unreachable Temporal address."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -64,7 +64,7 @@ async def replay(workflow_id: str, run_id: str | None) -> ReplayReport:
     raise NotFound(f"there is no run {workflow_id}")
 
 
-async def analyze(git: GitSource) -> Analysis:
+async def analyze(git: GitSource, variables: Mapping[str, str]) -> Analysis:
     """Return the shop's analysis for any repository."""
     return Analysis(tree=TREE, components=(WEB, DB), edges=EDGES)
 

@@ -4,7 +4,7 @@ import asyncio
 import io
 import socket
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -98,7 +98,7 @@ async def replay(workflow_id: str, run_id: str | None) -> ReplayReport:
     )
 
 
-async def analyze(git: GitSource) -> Analysis:
+async def analyze(git: GitSource, variables: Mapping[str, str]) -> Analysis:
     """Return one component, named after the requested ref."""
     return Analysis(tree=TREE, components=(Component(name=git.ref or "main", kind="web", image="nginx"),))
 

@@ -250,11 +250,17 @@ def test_failed_deployment_prints_component_hint_and_log(call):
     ("args", "hint"),
     [
         (["deploy", "shop", "--secret", "TOKEN=shop/mail"], "Use `--secret web.env.TOKEN=shop/mail`."),
-        (["plan", "shop", "--set", "GREETING=good day"], "Use `--set 'web.env.GREETING=good day'`."),
+        (
+            ["plan", "shop", "--set", "GREETING=good day"],
+            "Use `--set 'web.env.GREETING=good day'`. For the whole application, use `--env GREETING=VALUE`.",
+        ),
         (["retry", "shop", "--set", "api.DEBUG=1"], "Use `--set api.env.DEBUG=1`."),
         (["deploy", "shop", "--set", "replicas=2"], "Use `--set web.replicas=2`."),
         (["deploy", "shop", "--set", "web.memory=512"], "Use `--set web.memory=512Mi`."),
-        (["deploy", "https://example.org/x.git", "--set", "DEBUG=1"], "Use `--set COMPONENT.env.DEBUG=1`."),
+        (
+            ["deploy", "https://example.org/x.git", "--set", "DEBUG=1"],
+            "Use `--set COMPONENT.env.DEBUG=1`. For the whole application, use `--env DEBUG=VALUE`.",
+        ),
         (["deploy", "shop", "--secret", "TOKEN"], "Use --secret web.env.TOKEN=name."),
         (["scale", "shop", "web", "2"], "Use web=2."),
     ],

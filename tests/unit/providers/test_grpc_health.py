@@ -11,6 +11,7 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.instance import Instance
 from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.grpc_health import probe_grpc
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.health_server import NOT_SERVING, SERVING, HealthServer
 from tests.unit.gateway.backends import free_port
 
@@ -50,7 +51,10 @@ async def test_reports_serving_status(
 
 async def test_container_prober_uses_grpc_check(server: tuple[HealthServer, int]) -> None:
     health, port = server
-    prober = ContainerProber(DockerEngineClient(DockerEngineConnection("unix:///nowhere/docker.sock")))
+    prober = ContainerProber(
+        DockerEngineClient(DockerEngineConnection("unix:///nowhere/docker.sock")),
+        EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+    )
     fields = {"app": "shop", "component": "api", "provider_id": "local", "revision": 1, "spec_hash": "x"}
     instance = Instance(**fields, name="iarnet-shop-api-r1-0", state="running", address="127.0.0.1")
     check = HealthCheck(type="grpc", port=port, timeout_s=10)

@@ -68,9 +68,9 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
         working_dir="the working directory",
         user="the user that the container runs as",
         group_add="additional groups of that user",
-        environment="environment variables; a name without a value takes it from `.env` or from an override",
+        environment="environment variables; a name without a value takes it from `.env` or `iarnet env`",
         env_file="environment variables from a file in the repository",
-        profiles="the service is skipped unless `COMPOSE_PROFILES` in `.env` activates a profile; `default` is "
+        profiles="the service is skipped unless `COMPOSE_PROFILES` activates a profile; `default` is "
         "active if every service has a profile",
         extends="inherits the configuration of another service",
         depends_on="startup order and the conditions to wait for",

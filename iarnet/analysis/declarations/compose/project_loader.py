@@ -6,11 +6,13 @@ https://github.com/compose-spec/compose-spec/blob/main/14-include.md.
 
 import posixpath
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import reduce
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
+from iarnet.analysis.declarations.compose.secret_variables import check_secret_usage
 from iarnet.analysis.declarations.interpolation import VariableInterpolator, read_env_file
 from iarnet.analysis.declarations.yaml_tree import YamlNode, load_yaml
 from iarnet.analysis.directory_roles import DEPLOYMENT_DIRS, is_auxiliary_dir
@@ -65,6 +67,12 @@ def find_subproject_compose_file(files: RepoFiles) -> str | None:
     return found[0] if len({posixpath.dirname(path) for path in found}) == 1 else None
 
 
+def find_override_files(files: RepoFiles, path: str) -> list[str]:
+    """Find the override files that are merged into the Compose file at `path` unless files are selected."""
+    candidates = (posixpath.join(posixpath.dirname(path), name) for name in _OVERRIDE_FILE_NAMES)
+    return [candidate for candidate in candidates if files.exists(candidate)]
+
+
 @dataclass
 class ComposeProjectLoader:
     """Loads and caches the files of a Compose project. Each is interpolated once, before it is read."""
@@ -76,10 +84,8 @@ class ComposeProjectLoader:
     def load_project(self, path: str) -> ComposeProject:
         """Load the project as `docker compose up` sees it. Raises `InvalidComponent` with file and line."""
         found = self._load_with_includes(path, (), self.interpolation)
-        for name in _OVERRIDE_FILE_NAMES:
-            override = posixpath.join(posixpath.dirname(path), name)
-            if self.files.exists(override):
-                found = _merge_projects(found, self._load_with_includes(override, (), self.interpolation))
+        for override in find_override_files(self.files, path):
+            found = _merge_projects(found, self._load_with_includes(override, (), self.interpolation))
         for name in _BUILD_FILE_NAMES:
             build_file = posixpath.join(posixpath.dirname(path), name)
             if self.files.exists(build_file):
@@ -87,6 +93,12 @@ class ComposeProjectLoader:
                     found["services"], self._load_with_includes(build_file, (), self.interpolation)["services"]
                 )
         return found
+
+    def load_selected_files(self, paths: Sequence[str]) -> ComposeProject:
+        """Load and merge exactly these files, as `docker compose -f` does: all paths are relative to the first."""
+        directory = posixpath.dirname(paths[0])
+        projects = [self._load_with_includes(path, (), self.interpolation, directory) for path in paths]
+        return reduce(_merge_projects, projects)
 
     def _add_build_sections(self, services: dict[str, YamlNode], built: dict[str, YamlNode]) -> None:
         for name, node in built.items():
@@ -115,6 +127,8 @@ class ComposeProjectLoader:
         if path not in self.loaded:
             document = load_yaml(self.files, path)
             interpolation.apply(document)
+            if self.files.variables:
+                check_secret_usage(document, self.files.variables)
             self.loaded[path] = document
         return self.loaded[path]
 

@@ -1,6 +1,7 @@
 """Selection of the env file that supplies the `${NAME}` variables of a Compose project."""
 
 import re
+from collections.abc import Mapping
 from posixpath import dirname, join
 
 from iarnet.analysis.base import RepoFiles
@@ -18,21 +19,21 @@ _SAMPLE = re.compile(
 _PRODUCTION_BY_DEFAULT = re.compile(r"\$\{NODE_ENV:?-production\}")
 
 
-def load_compose_variables(files: RepoFiles, path: str) -> dict[str, str]:
-    """Return the interpolation variables for the Compose file at `path`.
+def load_compose_variables(files: RepoFiles, path: str, variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the committed interpolation variables for the Compose file at `path`. They can refer to `variables`.
 
     They come from `.env` if it exists. Otherwise they come from a sample of it, which users would copy before
     starting, or from the only `env_file` that the services name, which users would pass on the command line.
     """
     directory, text = dirname(path), (files.text(path) or "")[:100_000]
-    if (dotenv := read_env_file(files, join(directory, ".env"), {})) is not None:
+    if (dotenv := read_env_file(files, join(directory, ".env"), variables)) is not None:
         return dotenv
     sample_names = [
         f"{form}{suffix}" for suffix in ENV_EXAMPLE_SUFFIXES for form in (".env.", "env.", ".env-", ".env_")
     ]
     env_files = set(_ENV_FILE_KEY.findall(text))
     candidates = (
-        read_env_file(files, join(directory, name), {})
+        read_env_file(files, join(directory, name), variables)
         for name in (*sample_names, *(env_files if len(env_files) == 1 else ()))
     )
     sample = next((values for values in candidates if values), None) or _best_sample(files, directory, text)

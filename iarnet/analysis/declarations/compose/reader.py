@@ -1,9 +1,9 @@
 """Detection of components and dependencies from Compose files (https://compose-spec.io)."""
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from posixpath import dirname
+from posixpath import dirname, join
 from typing import Any
 
 from iarnet.analysis.base import DeclarationResult, DeclaredComponent, FieldEvidence, RepoFiles
@@ -15,6 +15,7 @@ from iarnet.analysis.declarations.compose.field_support import (
     UnappliedComposeField,
     find_unapplied_compose_fields,
 )
+from iarnet.analysis.declarations.compose.file_selection import find_selected_compose_files
 from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.compose.mounts import (
     ServiceMounts,
@@ -27,6 +28,7 @@ from iarnet.analysis.declarations.compose.project_loader import (
     ComposeProject,
     ComposeProjectLoader,
     find_deployment_compose_file,
+    find_override_files,
     find_sample_compose_file,
     find_subproject_compose_file,
 )
@@ -40,24 +42,25 @@ from iarnet.analysis.declarations.dockerfile.reader import (
     infer_project_directory,
     is_default_dockerfile,
 )
-from iarnet.analysis.declarations.interpolation import VariableInterpolator, read_env_file
+from iarnet.analysis.declarations.interpolation import LayeredVariables, VariableInterpolator, read_env_file
 from iarnet.analysis.declarations.yaml_tree import YamlNode
 from iarnet.analysis.env_examples import ENV_EXAMPLE_SUFFIXES, is_portable_env_value
 from iarnet.analysis.generated_secrets import fill_secret_file
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 from iarnet.analysis.repo_files import IGNORED_DIRS
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import AnalysisWarning
+from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, AnalysisWarning, ComposeVariables, RequiredVariable
 from iarnet.models.component import BuildSpec, EnvVar, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, is_ipv4_address
 from iarnet.models.edge import Edge
+from iarnet.models.variables import COMPOSE_SETTINGS
 
 
 class ComposeReader:
     """Reads the repository's Compose project.
 
-    Looks for a top-level Compose file, then a top-level sample, then a file in a deployment directory or a
-    subproject. Services of inactive profiles are skipped, as in `docker compose up`.
+    Unless `COMPOSE_FILE` selects the files, looks for a top-level Compose file, then a top-level sample, then a file
+    in a deployment directory or a subproject. Services of inactive profiles are skipped, as in `docker compose up`.
     """
 
     name = "compose"
@@ -65,6 +68,8 @@ class ComposeReader:
 
     def read(self, files: RepoFiles) -> DeclarationResult | None:
         """Return the services as components, or None if there is no usable Compose file."""
+        if selected := find_selected_compose_files(files):
+            return _ProjectTranslator(files, selected[0], selected).read()
         path = next((name for name in COMPOSE_FILE_NAMES if files.exists(name)), None)
         if path:
             top_level = _ProjectTranslator(files, path).read()
@@ -113,7 +118,7 @@ def _read_fallback(files: RepoFiles, path: str) -> DeclarationResult | None:
     It counts only if its build contexts exist and it runs code from this repository.
     """
     try:
-        found = _ProjectTranslator(files, path).read()
+        found = _ProjectTranslator(files, path).translate()
     except InvalidComponent as error:
         message = f"{path} is skipped: {error.message}"
         return DeclarationResult(warnings=[AnalysisWarning(code="broken-manifest", message=message, file=path)])
@@ -141,9 +146,11 @@ def _profiles(name: str, service: YamlNode) -> set[str]:
 class _ProjectTranslator:
     files: RepoFiles
     path: str
+    selected: tuple[str, ...] = ()
     declaration: DeclarationResult = field(default_factory=DeclarationResult)
     names: dict[str, str] = field(default_factory=dict)
-    variables: dict[str, str] = field(default_factory=dict)
+    app_variables: LayeredVariables = field(init=False)
+    variables: Mapping[str, str] = field(init=False)
     aliases: dict[str, str] = field(default_factory=dict)
     jobs: set[str] = field(default_factory=set)
     services: dict[str, YamlNode] = field(default_factory=dict)
@@ -151,11 +158,27 @@ class _ProjectTranslator:
     project: ComposeProject = field(default_factory=dict)
     loader: ComposeProjectLoader = field(init=False)
 
+    def __post_init__(self) -> None:
+        self.app_variables = LayeredVariables(self.files.variables)
+        # The top-level `.env` can select files in another directory, and still applies then.
+        top_level = read_env_file(self.files, ".env", self.app_variables) if self.selected else None
+        committed = load_compose_variables(self.files, self.path, self.app_variables)
+        self.variables = LayeredVariables(self.app_variables, top_level or {}, committed)
+        self.loader = ComposeProjectLoader(self.files, VariableInterpolator(self.variables))
+
     def read(self) -> DeclarationResult:
-        self.variables = load_compose_variables(self.files, self.path)
-        interpolation = VariableInterpolator(self.variables)
-        self.loader = ComposeProjectLoader(self.files, interpolation)
-        self.project = self.loader.load_project(self.path)
+        """Translate the project. If it is invalid while required variables are unset, report only those."""
+        try:
+            return self.translate()
+        except InvalidComponent:
+            self.declaration = DeclarationResult()
+            self._report_variables()
+            if not self.declaration.compose_variables.missing:
+                raise
+            return self.declaration
+
+    def translate(self) -> DeclarationResult:
+        self.project = self._load_project()
         services = self.services = self._active_services()
         for name in services:
             self.names[name] = make_unique_name(to_component_name(name), self.names.values())
@@ -188,12 +211,40 @@ class _ProjectTranslator:
                 find_unapplied_compose_fields(document.mapping("A Compose file"), TOP_LEVEL_FIELD_SUPPORT),
                 only=path,
             )
-        for variable in sorted(interpolation.missing):
-            top = self.loader.loaded[self.path]
-            self._warn(
-                "unset-variable", f"${{{variable}}} is not set and defaults to an empty string, as in Compose.", top
-            )
+        self._report_variables()
         return self.declaration
+
+    def _load_project(self) -> ComposeProject:
+        if self.selected:
+            return self.loader.load_selected_files(self.selected)
+        for override in find_override_files(self.files, self.path):
+            message = (
+                f"{override} is merged into {self.path}, as in Docker Compose. To choose the files, pass "
+                f"--compose-file {self.path}, and repeat the option for each file to merge."
+            )
+            self.declaration.warnings.append(
+                AnalysisWarning(code=OVERRIDE_MERGED_WARNING, message=message, file=override)
+            )
+        return self.loader.load_project(self.path)
+
+    def _report_variables(self) -> None:
+        """Record which application variables the project uses, and warn about those that have no value."""
+        required = []
+        for name, use in self.loader.interpolation.missing.items():
+            if use.message is None:
+                code, problem = "unset-variable", "is not set and defaults to an empty string, as in Compose"
+            else:
+                required.append(RequiredVariable(name=name, message=use.message[:500], file=use.path, line=use.line))
+                code, problem = "required-variable", f"is required{use.message and f' ({use.message[:500]})'}"
+            message = f"${{{name}}} {problem}. Set it with --env {name}=VALUE or `iarnet env set`."
+            self.declaration.warnings.append(
+                AnalysisWarning(code=code, message=message, file=use.path, line=use.line)
+            )
+        self.declaration.compose_variables = ComposeVariables(
+            components=tuple(self.names.values()),
+            used=tuple(sorted(self.app_variables.used)),
+            missing=tuple(required),
+        )
 
     def _active_services(self) -> dict[str, YamlNode]:
         """Return the services of the active profiles. If every service has a profile, `default` is active."""
@@ -206,9 +257,7 @@ class _ProjectTranslator:
         chosen: dict[str, YamlNode] = {}
         for name, service in extended.items():
             if profiles[name] and not profiles[name] & (active | {"*", ""}) and "*" not in active:
-                message = (
-                    f"{name} is skipped because its profile is not active. Set COMPOSE_PROFILES in .env to enable it."
-                )
+                message = f"{name} is skipped because its profile is not active. Set COMPOSE_PROFILES to enable it."
                 self._warn("profile-skipped", message, service, "info")
             else:
                 chosen[name] = service
@@ -305,12 +354,8 @@ class _ProjectTranslator:
     def _add_environment(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
         values: dict[str, service_fields.DeclaredEnvValue] = {}
         for entry in service_fields.parse_env_files(spec.get("env_file")):
-            found = read_env_file(self.files, entry.path, None if entry.raw else self.variables)
-            if found is None and entry.required:
-                found = self._read_sample_env(entry)
-            values |= {
-                name: service_fields.DeclaredEnvValue(value, entry.node.line) for name, value in (found or {}).items()
-            }
+            found = self._read_env_file(entry)
+            values |= {name: service_fields.DeclaredEnvValue(value, entry.node.line) for name, value in found.items()}
         if "environment" in spec:
             values |= service_fields.parse_environment(spec["environment"], self.variables)
         if values:
@@ -322,12 +367,23 @@ class _ProjectTranslator:
                 FieldEvidence(f"env.{name}", "", self.path, entry_value.line) for name, entry_value in values.items()
             ]
 
+    def _read_env_file(self, entry: service_fields.EnvFileEntry) -> dict[str, str]:
+        """Read an `env_file`. The project's `.env` also has the application variables, which stand for it."""
+        variables = None if entry.raw else self.variables
+        found = read_env_file(self.files, entry.path, variables, self.loader.interpolation)
+        if found is None and entry.required:
+            found = self._read_sample_env(entry)
+        if entry.path not in (".env", join(dirname(self.path), ".env")):
+            return found or {}
+        names = (name for name in self.app_variables if name not in COMPOSE_SETTINGS)
+        return (found or {}) | {name: self.app_variables[name] for name in names}
+
     def _read_sample_env(self, missing: service_fields.EnvFileEntry) -> dict[str, str]:
         """Read the sample of a missing env file, without local-only values and placeholder keys."""
         names = (f"{missing.path}{separator}{name}" for name in ENV_EXAMPLE_SUFFIXES for separator in ".-_")
         path = next((name for name in names if self.files.exists(name)), None)
         if path is None:
-            message = f"{missing.path} is not in the repository; set its variables on the application."
+            message = f"{missing.path} is not in the repository; set its variables with `iarnet env import`."
             self._warn("env-file-missing", message, missing.node)
             return {}
         self._warn(

@@ -118,7 +118,7 @@ def test_variables_take_values_from_the_env_file() -> None:
         "F": "preset",
         "G": "seven",
     }
-    assert [w.code for w in declaration.warnings] == ["unset-variable"]
+    assert [w.code for w in declaration.warnings] == ["required-variable"]
     variables = facts["env"]
     assert isinstance(variables, tuple)
     assert [v.name for v in variables if v.required] == ["E"]

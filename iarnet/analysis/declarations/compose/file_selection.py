@@ -1,0 +1,52 @@
+"""Selection of Compose files with `COMPOSE_FILE`.
+
+See https://docs.docker.com/compose/how-tos/environment-variables/envvars/#compose_file.
+"""
+
+import posixpath
+
+from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_names import did_you_mean
+from iarnet.analysis.declarations.compose.secret_variables import exposed_secret_error
+from iarnet.analysis.declarations.interpolation import read_env_file
+from iarnet.errors import InvalidInput
+from iarnet.models.variables import (
+    COMPOSE_FILE,
+    COMPOSE_PATH_SEPARATOR,
+    COMPOSE_SETTINGS,
+    DEFAULT_PATH_SEPARATOR,
+    SECRET_REFERENCE,
+)
+
+
+def find_selected_compose_files(files: RepoFiles) -> tuple[str, ...]:
+    """Return the files that `COMPOSE_FILE` lists, in the order in which they are merged; none if it is not set.
+
+    The application's variable takes precedence over the top-level `.env`.
+
+    Raises:
+        InvalidInput: A file does not exist or is outside the repository, or a Compose setting is a secret.
+    """
+    settings = {**(read_env_file(files, ".env", files.variables) or {}), **files.variables}
+    for name in COMPOSE_SETTINGS:
+        if SECRET_REFERENCE.search(settings.get(name, "")):
+            raise exposed_secret_error(name, "the project's settings", name)
+    value, separator = settings.get(COMPOSE_FILE, ""), settings.get(COMPOSE_PATH_SEPARATOR, "")
+    is_committed = COMPOSE_FILE not in files.variables
+    # `--compose-file` joins paths without knowing the separator that the repository sets.
+    if not separator or not (is_committed or separator in value or COMPOSE_PATH_SEPARATOR in files.variables):
+        separator = DEFAULT_PATH_SEPARATOR
+    where = f"{COMPOSE_FILE} in .env" if is_committed else COMPOSE_FILE
+    return tuple(dict.fromkeys(_resolve_path(files, text, where) for text in value.split(separator) if text))
+
+
+def _resolve_path(files: RepoFiles, text: str, where: str) -> str:
+    path = posixpath.normpath(text)
+    if path.startswith(("/", "~")) or path.split("/")[0] == "..":
+        hint = "Pass --compose-file with a path relative to the application's directory in the repository."
+        raise InvalidInput(f"Compose file {text!r} is outside the repository.", where=where, hint=hint)
+    if not files.exists(path):
+        known = [each for each in files.find_by_suffix((".yaml", ".yml"), depth=3) if "compose" in each]
+        hint = f"Commit it, or choose another with --compose-file. {did_you_mean(path, known) if known else ''}"
+        raise InvalidInput(f"Compose file {text!r} not found in the repository.", where=where, hint=hint.strip())
+    return path

@@ -1,0 +1,103 @@
+"""Application variables: overrides with the key `*.env.NAME`, the counterpart of an uncommitted `.env` file.
+
+The value of a secret variable is stored as a secret of its own, which never changes. Analyses, revisions and plans
+hold a *reference* to it, which is replaced when an image is built or an instance is created.
+"""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+
+from iarnet.errors import InvalidInput
+from iarnet.models.app import AppOverrides
+from iarnet.models.hashing import compute_hash
+
+ALL_COMPONENTS = "*"
+"""Stands for the component in the override key of an application variable."""
+COMPOSE_FILE, COMPOSE_PATH_SEPARATOR = "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR"
+DEFAULT_PATH_SEPARATOR = ":"
+COMPOSE_SETTINGS = (COMPOSE_FILE, COMPOSE_PATH_SEPARATOR, "COMPOSE_PROFILES")
+"""Variables that configure the Compose project rather than a component."""
+
+SECRET_ID_BYTES = 12
+SECRET_REFERENCE = re.compile(r"__secret_([0-9a-f]{24})__")
+"""A reference to a secret variable. It has only word characters, so it survives URL parsing and shell splitting."""
+_SECRET_NAME = re.compile(r"apps/[a-z0-9-]+/\.env/([0-9a-f]{24})")
+VARIABLE_NAME_PATTERN = r"[A-Za-z_][A-Za-z0-9_.-]{0,255}"
+
+
+def format_variable_key(name: str, component: str | None = None) -> str:
+    """Return the override key of a component's variable, or of an application variable."""
+    return f"{component or ALL_COMPONENTS}.env.{name}"
+
+
+def parse_variable_key(key: str) -> tuple[str, str] | None:
+    """Return the component (or `*`) and the variable that an override key sets, or None for any other key."""
+    component, _, field = key.partition(".")
+    return (component, field.removeprefix("env.")) if field.startswith("env.") else None
+
+
+def variable_secret_prefix(app: str) -> str:
+    """Return the name prefix of the secrets that hold an application's secret variables."""
+    return f"apps/{app}/.env"
+
+
+def is_variable_secret(name: str) -> bool:
+    """Return whether a stored secret holds the value of a secret variable."""
+    return _SECRET_NAME.fullmatch(name) is not None
+
+
+def format_secret_reference(secret_id: str) -> str:
+    """Return the text that stands for the value of a secret variable."""
+    return f"__secret_{secret_id}__"
+
+
+def create_placeholder_references(names: Iterable[str]) -> dict[str, str]:
+    """Return a distinct reference for each secret variable of an analysis that is never deployed."""
+    return {name: format_secret_reference(f"{n:0{2 * SECRET_ID_BYTES}x}") for n, name in enumerate(names)}
+
+
+def get_app_variables(overrides: AppOverrides) -> dict[str, str]:
+    """Return the application variables by name, with a reference in place of each secret value.
+
+    Raises:
+        InvalidInput: An application variable names a secret that does not belong to a variable.
+    """
+    prefix = format_variable_key("")
+    variables = {key.removeprefix(prefix): value for key, value in overrides.values.items() if key.startswith(prefix)}
+    for key, name in overrides.secrets.items():
+        if not key.startswith(prefix):
+            continue
+        if not (found := _SECRET_NAME.fullmatch(name)):
+            hint = "Set it with `iarnet env set APP --secret NAME`."
+            raise InvalidInput(f"{key} cannot be set from the stored secret {name!r}.", where=key, hint=hint)
+        variables[key.removeprefix(prefix)] = format_secret_reference(found[1])
+    return variables
+
+
+def compute_variables_digest(variables: Mapping[str, str]) -> str:
+    """Return the part of an analysis's cache key that identifies its variables, or "" if there are none."""
+    return compute_hash(dict(variables)) if variables else ""
+
+
+def with_compose_files(variables: Mapping[str, str], paths: Sequence[str], separator: str = "") -> dict[str, str]:
+    """Return `variables` with `COMPOSE_FILE` set to `paths`, if there are any.
+
+    `separator` is the stored `COMPOSE_PATH_SEPARATOR`, which one in `variables` replaces.
+
+    Raises:
+        InvalidInput: `variables` has `COMPOSE_FILE` too, or a path is empty or contains the separator.
+    """
+    if not paths:
+        return dict(variables)
+    if COMPOSE_FILE in variables:
+        message = f"Compose files are specified both directly and in {COMPOSE_FILE}."
+        raise InvalidInput(message, where=COMPOSE_FILE, hint="Specify only one of them.")
+    separator = variables.get(COMPOSE_PATH_SEPARATOR, separator) or DEFAULT_PATH_SEPARATOR
+    for path in paths:
+        if not path or separator in path:
+            raise InvalidInput(
+                f"The Compose file path {path!r} is empty or contains the separator {separator!r}.",
+                where="--compose-file",
+                hint="Repeat --compose-file for each file.",
+            )
+    return {**variables, COMPOSE_FILE: separator.join(paths)}

@@ -1,0 +1,44 @@
+"""Merging of a change request into an application's overrides."""
+
+from collections.abc import Mapping
+
+from iarnet.models.app import AppOverrides
+from iarnet.models.variables import get_app_variables
+from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest
+
+
+def merge_overrides(overrides: AppOverrides, request: ChangeRequest) -> AppOverrides:
+    """Merge the request into the overrides. An explicit override replaces an observed value for good.
+
+    A key is either a value or a secret, so setting one removes the other.
+    """
+    named = {*request.settings, *request.secrets}
+
+    def overlay(old: Mapping[str, str], new: Mapping[str, str]) -> dict[str, str]:
+        kept = {key: value for key, value in {**old, **new}.items() if key in new or key not in named}
+        return {key: value for key, value in kept.items() if value or key not in new or key in request.empty_settings}
+
+    observed = {k: v for k, v in overrides.observed.items() if k not in request.settings} | request.observed
+    return AppOverrides(
+        values=overlay(overrides.values, request.settings),
+        secrets=overlay(overrides.secrets, request.secrets),
+        observed=observed,
+    )
+
+
+def get_requested_variables(overrides: AppOverrides, request: AnalyzeRequest) -> dict[str, str]:
+    """Return the application variables of an analysis: the stored ones, changed by the request."""
+    return get_app_variables(merge_overrides(overrides, ChangeRequest(**request.model_dump())))
+
+
+def with_pending_overrides(request: ChangeRequest, stored: AppOverrides) -> ChangeRequest:
+    """Return the request extended by the overrides that were stored while the application was stopped."""
+    keys = [key for key in stored.pending if key not in request.settings and key not in request.secrets]
+    settings = {key: stored.values.get(key, "") for key in keys if key not in stored.secrets}
+    return request.model_copy(
+        update={
+            "settings": settings | request.settings,
+            "secrets": {key: stored.secrets[key] for key in keys if key in stored.secrets} | request.secrets,
+            "empty_settings": (*request.empty_settings, *(key for key in keys if stored.values.get(key) == "")),
+        }
+    )
