@@ -14,6 +14,7 @@ from api.context import ApiContext
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
 from api.middleware.request_log import RequestLogMiddleware
+from api.middleware.temporal_ui import TemporalUiMiddleware
 from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
 from api.permissions import deny_if_undeclared, list_public_paths
@@ -22,6 +23,7 @@ from api.routes import (
     apps,
     ca,
     changes,
+    codec,
     deployments,
     domains,
     endpoints,
@@ -96,6 +98,7 @@ ROUTERS = (
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),
     *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
+    codec.router,
     swagger_ui.router,
 )
 
@@ -116,6 +119,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         openapi_url=None,
         redirect_slashes=False,
         middleware=[
+            Middleware(TemporalUiMiddleware, token=context.token, origin=context.temporal_ui),
             Middleware(RequestLogMiddleware),
             Middleware(
                 AuthMiddleware,
@@ -124,7 +128,7 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
                 public_paths=list_public_paths(routes),
                 allowed_hosts=context.allowed_hosts,
             ),
-            Middleware(BodyLimitMiddleware),
+            Middleware(BodyLimitMiddleware, path_limits=codec.BODY_LIMITS),
         ],
     )
     app.state.context = context

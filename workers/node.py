@@ -22,6 +22,7 @@ from activities.batch import BatchActivities
 from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
+from activities.input_claims import InputClaimActivities
 from activities.instances import InstanceActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
@@ -124,7 +125,9 @@ async def run_node(
         adapters = await _create_adapters(stack, settings)
         interceptors = await _start_tracing(stack, settings)
         worker_identity = new_worker_identity(settings.node_name)
-        connected = await stack.enter_async_context(client.connect_temporal(settings, worker_identity, interceptors))
+        connected = await stack.enter_async_context(
+            client.connect_temporal(settings, worker_identity, utc_now, interceptors)
+        )
         supervisor = _create_provider_supervisor(settings, adapters, connected.client, role)
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
@@ -388,6 +391,7 @@ def _create_activities(
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
     return ActivityGroups(
         shared=[
+            InputClaimActivities(store.input_claims).claim_input,
             record_activities.begin_change,
             record_activities.get_analyzed_commit,
             record_activities.finish_change,

@@ -99,7 +99,7 @@ class HealthWatch:
         self._budgets.prune(workflow.time())
 
     @workflow.signal
-    def end(self) -> None:
+    def end(self, _: object = None) -> None:
         """Signal that the application was stopped or deleted."""
         self._ended, self._resumed = True, False
 

@@ -1,6 +1,7 @@
 """Middleware that limits the size of request bodies."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from starlette.datastructures import Headers
 from starlette.exceptions import HTTPException
@@ -14,18 +15,23 @@ MAX_BODY_BYTES = 1024 * 1024
 
 @dataclass(frozen=True)
 class BodyLimitMiddleware:
-    """ASGI middleware that rejects bodies over `limit` bytes, by `Content-Length` or while they stream in."""
+    """ASGI middleware that rejects bodies over `limit` bytes, by `Content-Length` or while they stream in.
+
+    `path_limits` replaces the limit for single paths.
+    """
 
     app: ASGIApp
     limit: int = MAX_BODY_BYTES
+    path_limits: Mapping[str, int] = field(default_factory=dict)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Pass a request on, counting the bytes of its body."""
         if scope["type"] != "http":
             await self.app(scope, receive, send)
             return
-        if self._content_length(scope) > self.limit:
-            await problem_response(self._too_large())(scope, receive, send)
+        limit = self.path_limits.get(scope["path"], self.limit)
+        if self._content_length(scope) > limit:
+            await problem_response(self._too_large(limit))(scope, receive, send)
             return
         received = 0
 
@@ -33,8 +39,8 @@ class BodyLimitMiddleware:
             nonlocal received
             message = await receive()
             received += len(message.get("body", b""))
-            if received > self.limit:
-                raise HTTPException(413, self._too_large().message)
+            if received > limit:
+                raise HTTPException(413, self._too_large(limit).message)
             return message
 
         await self.app(scope, receive_counting, send)
@@ -43,5 +49,5 @@ class BodyLimitMiddleware:
         length = Headers(scope=scope).get("content-length", "0")
         return int(length) if length.isdecimal() and len(length) < 20 else 0
 
-    def _too_large(self) -> IarnetError:
-        return PayloadTooLarge(f"The request body exceeds {self.limit} bytes.", hint="Send a smaller request body.")
+    def _too_large(self, limit: int) -> IarnetError:
+        return PayloadTooLarge(f"The request body exceeds {limit} bytes.", hint="Send a smaller request body.")

@@ -25,6 +25,7 @@ from iarnet.cli.commands import (
     providers,
     reconcile,
     secrets,
+    temporal,
     traffic,
     volumes,
 )
@@ -43,7 +44,17 @@ HELP_SECTIONS = {
     "Manage applications": ("start", "stop", "restart", "scale", "exec", "delete", "env", "secrets", "volumes"),
     "Inspect": ("apps", "status", "logs", "events", "why", "replay"),
     "Traffic": ("domains", "routes", "endpoints", "ca"),
-    "Node and providers": ("up", "api", "worker", "providers", "reconcile", "doctor", "config", "version"),
+    "Node and providers": (
+        "up",
+        "api",
+        "worker",
+        "providers",
+        "reconcile",
+        "temporal",
+        "doctor",
+        "config",
+        "version",
+    ),
 }
 
 
@@ -219,6 +230,9 @@ def _build_app() -> typer.Typer:
         ),
     ):
         root.add_typer(group, name=group.info.name)
+    tools = typer.Typer(help="Use Temporal's own tools with this node.", no_args_is_help=True, rich_markup_mode=None)
+    tools.command("setup", cls=PlainHelpCommand, epilog=_EPILOG)(temporal.set_up_temporal)
+    root.add_typer(tools, name="temporal")
     return root
 
 

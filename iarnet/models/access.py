@@ -16,6 +16,8 @@ Action = Literal[
     "docs.read",
     "logs.read",
     "node.read",
+    "payload.decode",
+    "payload.encode",
     "provider.manage",
     "provider.read",
     "run.read",
@@ -27,7 +29,10 @@ Action = Literal[
     "volume.delete",
     "volume.read",
 ]
-"""What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it."""
+"""What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
+
+`payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
+"""
 
 ResourceKind = Literal["app", "deployment", "domain", "endpoint", "node", "provider", "route", "run", "secret"]
 

@@ -474,6 +474,18 @@ class SecretRepository(Protocol):
         ...
 
 
+class InputClaimRepository(Protocol):
+    """Storage of the workflow inputs that have been used, and of the run that used each."""
+
+    async def claim(self, input_id: str, holder: str) -> str | None:
+        """Return the input's holder. The first call stores `holder`."""
+        ...
+
+    async def get_holder(self, input_id: str) -> str | None:
+        """Return the input's holder, or None if it is unclaimed."""
+        ...
+
+
 class InstallationRepository(Protocol):
     """Storage of the installation's identity."""
 
@@ -524,6 +536,10 @@ class Store(Protocol):
     @property
     def domains(self) -> DomainRepository:
         """Domains, certificates and ACME challenges."""
+
+    @property
+    def input_claims(self) -> InputClaimRepository:
+        """The workflow inputs that have been used."""
 
     @property
     def installation(self) -> InstallationRepository:

@@ -6,6 +6,7 @@ from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
 from iarnet.store.events import SqlEventRepository
+from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
@@ -31,6 +32,7 @@ class SqlStore:
         self.ledger = SqlResourceLedger(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)
+        self.input_claims = SqlInputClaimRepository(database)
         self.installation = SqlInstallationRepository(database)
         self.secrets = SqlSecretRepository(database, clock)
 

@@ -197,13 +197,21 @@ class NodeProcess:
         return f"127.0.0.1:{server['port']}"
 
     @property
-    def _namespace(self) -> str:
+    def namespace(self) -> str:
         return self.extra.get("IARNET_TEMPORAL__NAMESPACE", "iarnet")
 
     def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
-        """Run the Temporal CLI against this node's server."""
+        """Run the Temporal CLI against this node's server, through its codec server while its API is up."""
+        codec = {}
+        if self.process and not self.is_dead and (self.data / "address").exists():
+            codec = {
+                "TEMPORAL_CODEC_ENDPOINT": f"{self.url}/api/v1/codec",
+                "TEMPORAL_CODEC_AUTH": f"Bearer {self.token}",
+            }
         done = subprocess.run(
-            [PROGRAMS / "temporal", *words, "--address", self.temporal_address, "--namespace", self._namespace],
+            [PROGRAMS / "temporal", *words, "--address", self.temporal_address, "--namespace", self.namespace],
+            # The developer's own profile must not apply.
+            env=os.environ | {"TEMPORAL_CONFIG_FILE": os.devnull} | codec,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,

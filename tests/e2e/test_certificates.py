@@ -89,7 +89,7 @@ async def test_failed_issuance_is_reported_and_isolated(acme_node: AcmeNode, min
     assert acme_node.domain(LOST)["state"] == "failed"
     assert acme_node.greeted()[0] == "ok"
     await acme_node.pebble.restore_dns(LOST)
-    acme_node.node.temporal("workflow", "signal", "--workflow-id", f"certificate.{LOST}", "--name", "changed")
+    acme_node.node.temporal("workflow", "signal", "-w", f"certificate.{LOST}", "--name", "changed", "--input", "{}")
     until(lambda: acme_node.domain(LOST)["state"] == "ready", "it has a certificate when it is tried again")
     until(lambda: acme_node.answers(LOST), "a moment after that it is used")
 

@@ -82,7 +82,7 @@ def test_exited_component_is_explained_and_retry_resumes(
     failure = last_failure(running, "torn")
     assert failure["applicationFailureInfo"]["type"] == "InstanceExited"
     assert failure["applicationFailureInfo"]["nonRetryable"] is True
-    assert failure["message"].startswith("api exited with code 1")
+    assert failure["encodedAttributes"]["message"].startswith("api exited with code 1")
     deployment = latest_deployment(running, "torn")
     assert (deployment["status"], deployment["failure"]["component"]) == ("failed", "api")
     assert {"reading the ledger", "the ledger is torn"} <= set(deployment["failure"]["log"])

@@ -8,15 +8,14 @@ from typing import Any
 
 import httpx
 import pytest
-from temporalio.client import Client
 
 from iarnet.errors import NotFound
 from tests.e2e.command_line import CommandResult
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.repository import repository
+from tests.e2e.temporal_client import connect_client
 from tests.replay.incompatible import DeployApp
-from workers.payload_converter import DATA_CONVERTER
 from workers.temporal.replay import replay_workflow
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker]
@@ -74,7 +73,7 @@ def failure(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> t
     found = execute(running, kind, workflow_id, *words)
     assert found["status"] == "FAILED", found
     what = found["closeEvent"]["workflowExecutionFailedEventAttributes"]["failure"]
-    return what["applicationFailureInfo"]["type"], what["message"]
+    return what["applicationFailureInfo"]["type"], what["encodedAttributes"]["message"]
 
 
 def query(running: NodeProcess, workflow_id: str, name: str) -> dict[str, Any]:
@@ -250,7 +249,7 @@ def test_a_wrong_id_fails_at_once_with_the_right_command(running: NodeProcess, k
     what, message = failure(running, kind, wrong, *json_input(value))
     assert what == "WrongWorkflowId"
     assert f"temporal workflow start --type {kind} --task-queue iarnet --workflow-id {right} --input" in message
-    assert len(events(running, wrong)) <= 5, "in its first task"
+    assert len(events(running, wrong)) <= 6, "in its first task, which also records the claim of its input"
 
 
 @pytest.mark.slow
@@ -357,7 +356,7 @@ def test_summaries_and_details_describe_the_run(running: NodeProcess, repositori
 async def test_replay_detects_nondeterminism(running: NodeProcess, repositories: Path) -> None:
     source = repository(repositories / "other", iarnet_DOT_yaml=APP)
     running.ok("deploy", source.url, "--name", "other")
-    client = await Client.connect(running.temporal_address, namespace="iarnet", data_converter=DATA_CONVERTER)
+    client = await connect_client(running)
     assert (await replay_workflow(client, "change.other", None)).same
     # The incompatible workflow plans before it analyzes.
     report = await replay_workflow(client, "change.other", None, [DeployApp])

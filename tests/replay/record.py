@@ -20,8 +20,8 @@ from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import engine_url
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
-from tests.replay.histories import save_history
-from workers.payload_converter import DATA_CONVERTER
+from tests.e2e.temporal_client import connect_client
+from tests.replay.histories import decrypt_history, save_history
 
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"
@@ -66,7 +66,8 @@ class Recorder:
 
     async def save_run(self, name: str, workflow_id: str, run_id: str | None = None) -> None:
         handle = self.client.get_workflow_handle(workflow_id, run_id=run_id)
-        save_history(name, await handle.fetch_history(), self.replacements)
+        history = await decrypt_history(await handle.fetch_history(), self.client.data_converter)
+        save_history(name, history, self.replacements)
 
     def commit(self, command: str) -> None:
         self.source.write("iarnet.yaml", APP.format(command=command)).commit()
@@ -171,9 +172,7 @@ async def main() -> None:
         tempfile.TemporaryDirectory() as directory,
         run_node(Path(directory) / "node", engine_url(), **acme) as running,
     ):
-        client = await Client.connect(
-            running.temporal_address, namespace="iarnet", identity="recorder", data_converter=DATA_CONVERTER
-        )
+        client = await connect_client(running, identity="recorder")
         source = repository(Path(directory) / "orchard", iarnet_DOT_yaml=APP.format(command=GOOD))
         replacements = {
             directory: "/srv/example",

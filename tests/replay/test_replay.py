@@ -2,17 +2,21 @@
 
 import re
 from collections import defaultdict
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 from temporalio.api.enums.v1 import EventType
 from temporalio.client import WorkflowHistory
+from temporalio.worker import Replayer
 from temporalio.workflow import NondeterminismError
 
+from iarnet.models.bound_input import PURPOSE_KEY
 from tests.replay.histories import HISTORY_DIR, HOST_PATHS, history_text, load_history, with_unknown_fields
 from tests.replay.incompatible import DeployApp
 from workers.temporal.replay import create_replayer
 from workflows.registry import WORKFLOWS
+from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 HISTORIES = sorted(HISTORY_DIR.glob("*.json.gz"))
 FAILED = (EventType.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED, EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED)
@@ -22,9 +26,20 @@ def _name(path: Path) -> str:
     return path.name.removesuffix(".json.gz")
 
 
+async def replay(history: WorkflowHistory, workflows: Sequence[type] = WORKFLOWS) -> None:
+    """Replay a history, with input authentication if it was recorded with it."""
+    replayer = create_replayer(workflows)
+    inputs = history.events[0].workflow_execution_started_event_attributes.input.payloads
+    if not any(PURPOSE_KEY in payload.metadata for payload in inputs):
+        config = replayer.config()
+        config["interceptors"] = [WorkflowFailureInterceptor()]
+        replayer = Replayer(**config)
+    await replayer.replay_workflow(history)
+
+
 @pytest.mark.parametrize("path", HISTORIES, ids=_name)
 async def test_recorded_history_replays(path: Path) -> None:
-    await create_replayer().replay_workflow(load_history(path))
+    await replay(load_history(path))
 
 
 @pytest.mark.slow
@@ -34,13 +49,13 @@ async def test_replay_can_stop_at_any_workflow_task(path: Path, caplog: pytest.L
     history = load_history(path)
     points = [n for n, e in enumerate(history.events) if e.event_type == EventType.EVENT_TYPE_WORKFLOW_TASK_STARTED]
     for point in points:
-        await create_replayer().replay_workflow(WorkflowHistory(history.workflow_id, history.events[: point + 1]))
+        await replay(WorkflowHistory(history.workflow_id, history.events[: point + 1]))
     assert not [record.message for record in caplog.records if record.levelname == "ERROR"]
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=_name)
 async def test_replay_ignores_unknown_payload_fields(path: Path) -> None:
-    await create_replayer().replay_workflow(with_unknown_fields(load_history(path)))
+    await replay(with_unknown_fields(load_history(path)))
 
 
 def test_every_workflow_has_successful_and_failed_history() -> None:
@@ -65,4 +80,4 @@ async def test_detects_reordered_commands(case: str) -> None:
     others = [workflow for workflow in WORKFLOWS if workflow.__name__ != "DeployApp"]
     history = load_history(HISTORY_DIR / f"DeployApp-{case}.json.gz")
     with pytest.raises(NondeterminismError, match="TMPRL1100"):
-        await create_replayer([*others, DeployApp]).replay_workflow(history)
+        await replay(history, [*others, DeployApp])

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from iarnet.errors import AlreadyExists, InvalidConfig
 
-DATA_FORMAT = "1"
+DATA_FORMAT = "2"
 """Version of the files in a data directory, Temporal's histories included. It is kept in the file `format`."""
 
 

@@ -13,6 +13,7 @@ from secrets import token_hex
 import structlog
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 from temporalio.client import Client, WorkflowExecution
+from temporalio.converter import WorkflowSerializationContext
 from temporalio.exceptions import ApplicationError
 from temporalio.service import RPCError, RPCStatusCode
 
@@ -91,8 +92,10 @@ async def _describe(client: Client, run: WorkflowExecution) -> DescribeWorkflowE
 
 async def _fail_activity(client: Client, run: WorkflowExecution, activity_id: str) -> None:
     handle = client.get_async_activity_handle(workflow_id=run.id, run_id=run.run_id, activity_id=activity_id)
+    # The context binds the failure's payload to this workflow.
+    context = WorkflowSerializationContext(namespace=client.namespace, workflow_id=run.id)
     try:
-        await handle.fail(
+        await handle.with_context(context).fail(
             ApplicationError("The node was restarted.", type="NodeRestarted", next_retry_delay=_RETRY_DELAY)
         )
     except RPCError as error:

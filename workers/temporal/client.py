@@ -1,10 +1,10 @@
 """Connects a node to its embedded Temporal server or to an external one."""
 
 import asyncio
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 from urllib.parse import quote
@@ -17,15 +17,17 @@ from temporalio.api.workflowservice.v1 import (
     UpdateNamespaceRequest,
 )
 from temporalio.client import Client, Interceptor, TLSConfig
+from temporalio.converter import DataConverter
 from temporalio.service import GrpcCompression, RPCError, RPCStatusCode
 
 from iarnet.config.sections import TemporalSettings, TemporalTlsSettings
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig, PrerequisiteMissing
-from workers.payload_converter import DATA_CONVERTER
+from iarnet.secrets.encrypted_store import load_or_create_encryption_key
+from workers.payload_codec import create_data_converter
 from workers.temporal import embedded_server, search_attributes
 from workers.temporal.connection_errors import to_connection_error
-from workers.temporal.embedded_server import EmbeddedTemporalServer
+from workers.temporal.input_authentication import InputAuthenticationInterceptor
 
 _RETENTION = timedelta(days=30)
 _CONNECT_TIMEOUT_S = 10.0
@@ -49,17 +51,23 @@ class TemporalConnection:
 
 @asynccontextmanager
 async def connect_temporal(
-    settings: Settings, identity: str, interceptors: Sequence[Interceptor] = ()
+    settings: Settings, identity: str, clock: Callable[[], datetime], interceptors: Sequence[Interceptor] = ()
 ) -> AsyncIterator[TemporalConnection]:
     """Connect to Temporal, and register the namespace and search attributes.
 
-    Without `temporal.address`, an embedded server runs for the duration of the block.
+    Without `temporal.address`, an embedded server runs for the duration of the block. The client, and every worker
+    that uses it, encrypts its payloads and authenticates its inputs.
 
     Raises:
         PrerequisiteMissing: The server is unreachable, or lacks something that this node may not create.
     """
+    key = load_or_create_encryption_key(settings.secrets.key_file)
+    converter = create_data_converter(key, settings.temporal.namespace, clock)
+    connect = partial(
+        _connect, settings.temporal, identity, converter, [InputAuthenticationInterceptor(), *interceptors]
+    )
     if settings.temporal.address:
-        yield await _connect(settings.temporal, settings.temporal.address, identity, interceptors, ui="")
+        yield await connect(settings.temporal.address, "")
         return
     directory = settings.data_dir / "temporal"
     launch = partial(
@@ -73,26 +81,29 @@ async def connect_temporal(
     server = await launch(port=settings.temporal.port, ui_port=settings.temporal.ui_port)
     supervisor = asyncio.create_task(embedded_server.supervise_temporal_server(server, launch))
     try:
-        yield await _connect_embedded(settings.temporal, server, identity, interceptors)
+        yield await _connect_with_retries(partial(connect, server.address, server.ui))
     finally:
         supervisor.cancel()
         await asyncio.wait([supervisor])
         await embedded_server.stop_temporal_server(directory)
 
 
-async def _connect_embedded(
-    temporal: TemporalSettings, server: EmbeddedTemporalServer, identity: str, interceptors: Sequence[Interceptor]
-) -> TemporalConnection:
+async def _connect_with_retries(connect: Callable[[], Awaitable[TemporalConnection]]) -> TemporalConnection:
     """Connect with retries: the server may just have been killed, and is then restarted at the same address."""
     for _ in range(_CONNECT_ATTEMPTS):
         with suppress(PrerequisiteMissing):
-            return await _connect(temporal, server.address, identity, interceptors, server.ui)
+            return await connect()
         await asyncio.sleep(_RETRY_INTERVAL_S)
-    return await _connect(temporal, server.address, identity, interceptors, server.ui)
+    return await connect()
 
 
 async def _connect(
-    temporal: TemporalSettings, address: str, identity: str, interceptors: Sequence[Interceptor], ui: str
+    temporal: TemporalSettings,
+    identity: str,
+    converter: DataConverter,
+    interceptors: Sequence[Interceptor],
+    address: str,
+    ui: str,
 ) -> TemporalConnection:
     try:
         async with asyncio.timeout(_CONNECT_TIMEOUT_S):
@@ -100,7 +111,7 @@ async def _connect(
                 address,
                 namespace=temporal.namespace,
                 identity=identity,
-                data_converter=DATA_CONVERTER,
+                data_converter=converter,
                 interceptors=interceptors,
                 tls=_tls_config(temporal.tls) if temporal.tls.enabled else False,
                 # For a nearby server, decompression takes longer than the transfer it saves.

@@ -15,6 +15,7 @@ from temporalio.worker import (
 
 from activities.errors import failure_to_application_error, to_application_error, to_deployment_failure
 from iarnet.errors import InvalidInput
+from iarnet.models.bound_input import strip_binding
 
 
 def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]:
@@ -25,8 +26,9 @@ def single_input_workflow_init(init: Callable[..., None]) -> Callable[..., None]
 
     @functools.wraps(init)
     def checked(self: Any, *inputs: Any) -> None:
-        _require_single_input(inputs)
-        init(self, *inputs)
+        require_single_input(inputs)
+        # `__init__` runs before the interceptors that authenticate the input, so it must have no effects.
+        init(self, *map(strip_binding, inputs))
 
     return workflow.init(checked)
 
@@ -41,7 +43,7 @@ class WorkflowFailureInterceptor(Interceptor):
 
 class _WorkflowInbound(WorkflowInboundInterceptor):
     async def execute_workflow(self, input: ExecuteWorkflowInput) -> Any:
-        _require_single_input(input.args)
+        require_single_input(input.args)
         try:
             return await super().execute_workflow(input)
         except ActivityError as error:
@@ -50,7 +52,8 @@ class _WorkflowInbound(WorkflowInboundInterceptor):
             raise failure_to_application_error(to_deployment_failure(error)) from None
 
 
-def _require_single_input(inputs: Sequence[Any]) -> None:
+def require_single_input(inputs: Sequence[Any]) -> None:
+    """Fail the run with `InvalidInput` unless it has exactly one input."""
     if len(inputs) != 1:
         raise to_application_error(
             InvalidInput(
