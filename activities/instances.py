@@ -191,11 +191,9 @@ async def _build_services(provider: Provider, op_input: OperationInput) -> list[
     app, ports, network_size = op_input.app, op_input.operation.serves, op_input.operation.network_size
     if not ports:
         return []
-    indexes = sorted({0, *(port.address_index for port in ports)})
-    networks = {index: await provider.ensure_network(app, index, network_size) for index in indexes}
-    return [
-        Service(app=app, provider_id=provider.info.id, **dict(p), **dict(networks[p.address_index])) for p in ports
-    ]
+    network = await provider.ensure_network(app, max(port.address_index for port in ports) + 1, network_size)
+    location = {"app": app, "provider_id": provider.info.id, "subnet": network.subnet, "bridge": network.bridge}
+    return [Service(**dict(port), **location, address=network.addresses[port.address_index]) for port in ports]
 
 
 async def _wait_for_released_ports(provider: Provider, before: Sequence[Service], after: Sequence[Service]) -> None:

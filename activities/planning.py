@@ -1,6 +1,6 @@
 """Activities that turn a change request into a plan: resolve the revision, place it, diff, and reserve capacity."""
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from functools import partial
@@ -36,7 +36,11 @@ from iarnet.planning.data_location import pin_demands_to_data
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
-from iarnet.planning.gateway_ports import GatewayPortsDiff, add_gateway_listener_operations
+from iarnet.planning.gateway_ports import (
+    GatewayPortsDiff,
+    add_gateway_listener_operations,
+    find_components_with_stale_addresses,
+)
 from iarnet.planning.image_pulls import add_image_pull_operations
 from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
 from iarnet.planning.network_size import assign_network_sizes
@@ -224,7 +228,9 @@ class PlanningActivities:
                 suspended=snapshot.suspended,
                 scope=scope,
                 unreachable=snapshot.unreachable,
-                force_replace=await self._components_with_stale_addresses(revision, port_diffs, snapshot),
+                force_replace=find_components_with_stale_addresses(
+                    snapshot.specs, (each.spec for each in desired), revision.components
+                ),
             )
         )
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
@@ -343,15 +349,6 @@ class PlanningActivities:
         return {
             host_port for host_port in desired if not await provider.is_host_port_free(*host_port, published=False)
         }
-
-    async def _components_with_stale_addresses(
-        self, revision: Revision, port_diffs: Mapping[str, GatewayPortsDiff], snapshot: AppStateSnapshot
-    ) -> set[str]:
-        """Return the components whose instances have an outdated gateway address for a dependency."""
-        moved = {(e.from_, e.to) for each in port_diffs.values() for e in revision.edges if e.to in each.moved}
-        dependents = {dependent for dependent, _ in moved}
-        specs = [await self._store.instances.get_spec(i.name) for i in snapshot.actual if i.component in dependents]
-        return {s.component for s in specs if s and any((s.component, name) in moved for name in s.gateway_hosts)}
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
         limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}

@@ -43,6 +43,7 @@ class AppStateSnapshot:
         suspended: Admitted instances that get no traffic until they are healthy again.
         routes: User-defined routes.
         volumes: The application's volumes on all providers.
+        specs: The specs of the instances in `actual`, except jobs that have exited.
     """
 
     states: dict[str, ProviderState]
@@ -54,6 +55,7 @@ class AppStateSnapshot:
     suspended: frozenset[str] = frozenset()
     routes: tuple[Route, ...] = ()
     volumes: tuple[VolumeRecord, ...] = ()
+    specs: tuple[InstanceSpec, ...] = ()
 
     @property
     def active(self) -> set[str]:
@@ -112,7 +114,8 @@ class AppStateSnapshot:
         """
         untouched = self._untouched_ports(provider_id, scope)
         lowest = self.states[provider_id].info.capabilities.lowest_port
-        ports, notes = assign_gateway_ports(components, host_ports, untouched.before, lowest, held)
+        resolved = {name: index for spec in self.specs for name, index in spec.gateway_hosts.items()}
+        ports, notes = assign_gateway_ports(components, host_ports, untouched.before, lowest, held, resolved)
         found = replace(untouched, after=(*untouched.after, *ports))
         return found, [*notes, *self._broken_route_notes(found)]
 
@@ -170,6 +173,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         store.traffic.list_endpoints(name),
         store.traffic.list_routes(name),
     )
+    specs = await asyncio.gather(*(store.instances.get_spec(instance.name) for instance in actual))
     return AppStateSnapshot(
         states=states,
         actual=tuple(actual),
@@ -180,6 +184,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         suspended=frozenset(e.instance for e in endpoints if e.state == "suspended"),
         routes=tuple(routes),
         volumes=tuple(volumes),
+        specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
     )
 
 

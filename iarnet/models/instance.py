@@ -76,6 +76,7 @@ InstanceState = Literal["pending", "created", "running", "exited", "lost", "remo
 class Instance(Value):
     """An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address.
 
+    `bridge` is the host's interface in the network of `address`, if the provider has one.
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
     """
 
@@ -91,6 +92,7 @@ class Instance(Value):
     state: InstanceState
     image: str = ""
     address: str | None = None
+    bridge: str = ""
     ports: tuple[PortBinding, ...] = ()
     volumes: tuple[str, ...] = ()
     exit_code: int | None = None

@@ -15,18 +15,23 @@ DomainName = Annotated[str, StringConstraints(pattern=r"^(\*\.)?[a-z0-9]([a-z0-9
 
 
 class AppNetwork(Value):
-    """An app's network on one provider: its `subnet` in CIDR notation, and the host's `address` in it."""
+    """An app's network on one provider.
 
-    address: str
+    `subnet` is in CIDR notation. `addresses` are the service addresses, by address index. `bridge` is the host's
+    interface in the network, if the provider has one.
+    """
+
     subnet: str
+    addresses: tuple[str, ...]
+    bridge: str = ""
 
 
 class ServedPort(Value):
     """A component port that is reached through the gateway.
 
-    `host_port` publishes it on the provider's host. `address_index` selects one of the app's gateway addresses; all
-    ports of a component share the same one. `health` is the gateway's active health check, if any. `limits`,
-    `ejection` and the additional host `names` come from the component.
+    `host_port` publishes it on the provider's host. `address_index` selects the component's own service address in
+    the app's network. `health` is the gateway's active health check, if any. `limits` and `ejection` come from the
+    component.
     """
 
     component: ComponentName
@@ -37,7 +42,6 @@ class ServedPort(Value):
     health: HealthCheck | None = None
     limits: CircuitBreakerLimits | None = None
     ejection: OutlierDetection | None = None
-    names: tuple[str, ...] = ()
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:
@@ -46,12 +50,13 @@ class ServedPort(Value):
 
 
 class Service(ServedPort):
-    """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet`."""
+    """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet` and `bridge`."""
 
     app: AppName
     provider_id: str
     address: str
     subnet: str
+    bridge: str = ""
 
     @property
     def name(self) -> str:

@@ -18,7 +18,6 @@ from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.monitoring.liveness import LivenessProber
-from iarnet.monitoring.service_network_repair import ServiceNetworkRepairer
 from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
@@ -61,7 +60,6 @@ class ProviderMonitor:
         self._system_reserve = system_reserve
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
-        self._address_repairer = ServiceNetworkRepairer(provider, store.traffic)
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
         self._cursor = time.time_ns() // 1_000_000
         self._batches: deque[ProviderEventBatch] = deque(maxlen=_MAX_BUFFERED_BATCHES)
@@ -220,7 +218,6 @@ class ProviderMonitor:
                 await self.measure()
             else:
                 await self._save_health(await self.provider.check_health())
-            await self._address_repairer.repair()
 
     async def _measure_capacity(self) -> None:
         """Measure total and managed usage together; their difference is the usage of other workloads."""

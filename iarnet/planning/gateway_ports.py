@@ -2,12 +2,12 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import count
 
 from iarnet.models.component import Component, HealthCheck, Port
-from iarnet.models.container import is_ipv4_address
-from iarnet.models.instance import Instance
+from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import Operation
-from iarnet.models.traffic import HTTP_PROTOCOLS, ServedPort
+from iarnet.models.traffic import ServedPort
 from iarnet.planning.desired_state import port_ledger_key
 from iarnet.planning.port_handover import (
     OptionalHostPort,
@@ -16,9 +16,6 @@ from iarnet.planning.port_handover import (
     transitive_dependencies,
 )
 from iarnet.planning.workload_bounds import clamp_health_check
-
-MAX_GATEWAY_ADDRESSES = 16
-"""Limit per application and provider. Each address needs an engine network, and a host supports only so many."""
 
 
 @dataclass(frozen=True)
@@ -32,12 +29,6 @@ class GatewayPortsDiff:
     after: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
 
-    @property
-    def moved(self) -> set[str]:
-        """Components whose gateway address changes. Instances that use the old address must be replaced."""
-        new_indexes = {port.component: port.address_index for port in self.after}
-        return {port.component for port in self.before if new_indexes.get(port.component) != port.address_index}
-
 
 def assign_gateway_ports(
     components: Sequence[Component],
@@ -45,42 +36,59 @@ def assign_gateway_ports(
     before: Sequence[ServedPort],
     lowest_port: int,
     foreign_ports: Collection[OptionalHostPort] = (),
+    resolved: Mapping[str, int] | None = None,
 ) -> tuple[tuple[ServedPort, ...], list[str]]:
-    """Assign gateway addresses to the ports of `components`.
+    """Give each of `components` its own service address, and list the ports that the gateway serves there.
 
-    An application's components share one address. A component whose TCP or UDP port is taken there gets the next
-    address at which it is free. Components that are already served keep their address. A component with a port that
-    the gateway cannot bind is left out and reached directly.
+    Components that are already served keep their address. A component with a port that the gateway cannot bind is
+    left out and reached directly.
 
     Args:
         components: The components to put behind the gateway.
         host_ports: The allocated host port for each ledger key.
-        before: The application's currently served ports. Those that this change gives up are not yet free.
+        before: The application's currently served ports. Addresses that this change gives up are not yet free.
         lowest_port: The lowest port that the gateway may bind.
         foreign_ports: Ports that another process has bound on all addresses.
+        resolved: The address index that running instances resolve each name to. A component that returns gets its
+            former address, and no other component does.
 
     Returns:
         The served ports, and a note for each component that is left out.
     """
-    current_index = {port.component: port.address_index for port in before}
+    resolved = resolved or {}
+    indexes = {port.component: port.address_index for port in before}
+    used = {*indexes.values(), *resolved.values()}
+    unused = (index for index in count() if index not in used)
     found: list[ServedPort] = []
     notes: list[str] = []
-    for component in sorted(components, key=lambda c: c.name not in current_index):
-        wanted = (
-            []
-            if component.kind == "job"
-            else [_to_served_port(component, port, host_ports) for port in component.ports]
-        )
-        others = [port for port in (*before, *found) if port.component != component.name]
-        candidates = (current_index.get(component.name, 0), *range(MAX_GATEWAY_ADDRESSES))
-        free_indexes = [
-            index for index in candidates if not any(_has_conflict(port, index, others) for port in wanted)
-        ]
-        if obstacle := _obstacle(wanted, free_indexes, lowest_port, foreign_ports):
+    for component in (c for c in components if c.kind != "job" and c.ports):
+        wanted = [_to_served_port(component, port, host_ports) for port in component.ports]
+        if obstacle := _obstacle(wanted, lowest_port, foreign_ports):
             notes.append(f"{component.name} is reached directly, not through the gateway: {obstacle}")
             continue
-        found += [port.model_copy(update={"address_index": free_indexes[0]}) for port in wanted]
+        if component.name not in indexes:
+            former = resolved.get(component.name)
+            indexes[component.name] = next(unused) if former is None or former in indexes.values() else former
+        found += [port.model_copy(update={"address_index": indexes[component.name]}) for port in wanted]
     return tuple(found), notes
+
+
+def find_components_with_stale_addresses(
+    running: Iterable[InstanceSpec], desired: Iterable[InstanceSpec], components: Sequence[Component]
+) -> set[str]:
+    """Return the components whose `running` instances resolve another component's name to an outdated address.
+
+    An instance learns service addresses only when it is created, so these must be replaced.
+    """
+    owners = {name: c.name for c in components for name in (*c.aliases, c.name)}
+    wanted = {spec.component: spec.gateway_hosts for spec in desired}
+    return {
+        spec.component
+        for spec in running
+        if spec.component in wanted
+        for name, index in spec.gateway_hosts.items()
+        if owners.get(name, spec.component) != spec.component and wanted[spec.component].get(name) != index
+    }
 
 
 def add_gateway_listener_operations(
@@ -193,7 +201,6 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
         health=_health_check_for(component, port),
         limits=component.limits,
         ejection=component.ejection,
-        names=component.aliases,
     )
 
 
@@ -206,38 +213,14 @@ def _health_check_for(component: Component, port: Port) -> HealthCheck | None:
     return check if (probed_port, "tcp") == (port.port, port.transport) else None
 
 
-def _obstacle(
-    wanted: Sequence[ServedPort],
-    free_indexes: Sequence[int],
-    lowest_port: int,
-    foreign_ports: Collection[OptionalHostPort],
-) -> str:
+def _obstacle(wanted: Sequence[ServedPort], lowest_port: int, foreign_ports: Collection[OptionalHostPort]) -> str:
     """Return why the gateway cannot serve these ports, or ""."""
     low = [number for port in wanted for number in (port.port, port.host_port) if number and number < lowest_port]
     if low:
         return f"this node lacks the privileges to bind port {low[0]}"
     if occupied := [port.port for port in wanted if _port_and_transport(port) in foreign_ports]:
         return f"another process on the host has bound port {occupied[0]} on all addresses"
-    ports = ", ".join(str(port.port) for port in wanted)
-    return (
-        ""
-        if free_indexes
-        else f"port {ports} is in use on all {MAX_GATEWAY_ADDRESSES} addresses that an application may have"
-    )
-
-
-def _has_conflict(port: ServedPort, index: int, others: Sequence[ServedPort]) -> bool:
-    same_port = (
-        other
-        for other in others
-        if other.address_index == index and _port_and_transport(other) == _port_and_transport(port)
-    )
-    return any(not (_is_host_routed(other) and _is_host_routed(port)) for other in same_port)
-
-
-def _is_host_routed(port: ServedPort) -> bool:
-    """Check whether the port can be shared by routing on the Host header. An IP address alias prevents that."""
-    return port.protocol in HTTP_PROTOCOLS and not any(map(is_ipv4_address, port.names))
+    return ""
 
 
 def _port_and_transport(port: ServedPort) -> tuple[int, str]:

@@ -111,19 +111,19 @@ class Provider(Protocol):
         """
         ...
 
-    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
         """Return the application's network, creating it if necessary. Requires `capabilities.gateway`.
 
-        Repeated calls return the same subnet and address.
+        Repeated calls return the same subnet and addresses.
 
         Args:
             app: Application name.
-            address_index: Which of the network's gateway addresses to return; 0 is the primary one.
+            address_count: Number of service addresses to return. The gateway can listen on each of them.
             network_size: Number of instances that a new network must hold, in addition to their replacements during a
                 rolling update.
 
         Raises:
-            NotFound: `address_index` is not 0 and the network doesn't exist yet.
+            InsufficientCapacity: No subnet is free, or the network has fewer service addresses.
         """
         ...
 

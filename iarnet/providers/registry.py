@@ -13,7 +13,7 @@ from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.models.resources import ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, SecretReader
-from iarnet.providers.docker.gateway_container import GatewayImage
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 
@@ -191,6 +191,7 @@ class ProviderRegistry:
             gateway=self._docker.gateway and info.id == self._docker.local_id,
             gateway_image=gateway_image,
             allowlist=self._docker.allowlist,
+            route_image=self._docker.gateway_image.image if self._docker.gateway_image else DEFAULT_BASE_IMAGE,
         )
 
 

@@ -205,7 +205,7 @@ class MemoryHarness:
         return f"{self.app}/{component}/{volume}" in self.memory.volumes
 
     def _create_provider(self) -> MemoryProvider:
-        network = AppNetwork(address="gateway", subnet="memory")
+        network = AppNetwork(addresses=("gateway",), subnet="memory")
         return MemoryProvider(
             owner=self.owner, images=[IMAGE], foreign=self._foreign, network=network, faults=self._fault
         )

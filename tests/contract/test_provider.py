@@ -292,19 +292,17 @@ async def test_concurrent_removals_succeed(harness: ProviderHarness) -> None:
 
 
 async def test_gateway_hosts_resolve_to_network_addresses(harness: ProviderHarness) -> None:
-    first, second = [await harness.provider.ensure_network(harness.app, index) for index in (0, 1)]
-    assert first.address != second.address
-    assert first.subnet == second.subnet, "both addresses serve the same subnet"
+    network = await harness.provider.ensure_network(harness.app, 2)
+    first, second = network.addresses
+    assert first != second
     assert await harness.has_network()
     api = await harness.provider.deploy(instance_spec(harness, "api"))
     web = await harness.provider.deploy(instance_spec(harness, gateway_hosts={"api": 0, "later": 0, "clash": 1}))
-    assert (
-        await harness.resolve_host(web.name, "api") == await harness.resolve_host(web.name, "later") == first.address
-    )
-    assert await harness.resolve_host(web.name, "clash") == second.address
+    assert await harness.resolve_host(web.name, "api") == await harness.resolve_host(web.name, "later") == first
+    assert await harness.resolve_host(web.name, "clash") == second
     assert await harness.resolve_host(api.name, "web") == web.address
     assert await harness.resolve_host(api.name, "later") is None
-    assert [await harness.restarted().ensure_network(harness.app, index) for index in (0, 1)] == [first, second]
+    assert await harness.restarted().ensure_network(harness.app, 2) == network
     assert (await harness.provider.deploy(instance_spec(harness, gateway_hosts={}))).id == web.id, (
         "gateway hosts are not part of the spec hash"
     )
@@ -316,19 +314,10 @@ async def test_has_gateway_capability(harness: ProviderHarness) -> None:
     assert harness.provider.info.capabilities.gateway
 
 
-async def test_additional_address_does_not_recreate_released_network(harness: ProviderHarness) -> None:
-    await harness.provider.ensure_network(harness.app)
-    await harness.provider.ensure_network(harness.app, 1)
-    await harness.provider.release(harness.app, 1)
-    with pytest.raises(NotFound):
-        await harness.provider.ensure_network(harness.app, 1)
-    assert not await harness.has_network()
-
-
 async def test_deploy_creates_missing_gateway_address(harness: ProviderHarness) -> None:
     web = await harness.provider.deploy(instance_spec(harness, gateway_hosts={"clash": 2}))
-    network = await harness.provider.ensure_network(harness.app, 2)
-    assert await harness.resolve_host(web.name, "clash") == network.address
+    network = await harness.provider.ensure_network(harness.app, 3)
+    assert await harness.resolve_host(web.name, "clash") == network.addresses[2]
 
 
 async def test_release_removes_network_and_only_the_named_volumes(harness: ProviderHarness) -> None:

@@ -1,18 +1,22 @@
 """Several components of an app with the same port, each at an address of its own."""
 
+import json
 import socket
 from collections import Counter
 from collections.abc import Iterator
 from functools import partial
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import docker
+import httpx
 import pytest
 
-from tests.contract.docker_engine import exec_output, prune_networks, sweeping_client
+from tests.contract.docker_engine import IMAGE, exec_output, prune_networks, sweeping_client
 from tests.e2e.busybox import application, component, render_manifest, worker
 from tests.e2e.engine import find_container, list_engine_objects
 from tests.e2e.harness import NodeProcess, until
+from tests.e2e.repository import repository
 
 pytestmark = [pytest.mark.slow, pytest.mark.e2e, pytest.mark.docker]
 
@@ -94,28 +98,112 @@ def test_components_with_same_port_get_separate_addresses(
         assert call_from(engine, client_name, listens[name]) == word
         assert call_from(engine, "iarnet-stranger-ask-r1-0", listens[name]) == "", "it is for its own app alone"
 
-    prune_networks(engine, "clash")
-    (network,) = engine.networks(filters={"label": "iarnet.app=clash"})
-    assert network["Name"].count(".") == 1, "what nobody uses is cleaned up"
-    for name, word in (("red", "one"), ("blue", "three")):
-        until(partial(responds_with, engine, client_name, listens[name], word), f"{name} answers again")
-
     running.ok("delete", "clash", "--yes")
     assert list_engine_objects(running.docker_url, "clash") == []
 
 
-def test_dependents_follow_a_changed_address(
+def test_component_keeps_its_address_when_others_come_and_go(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
-    """`blue` adds a port that `red` already has at their shared address."""
-    red, ask = tcp_server("red", "one", 5432), tcp_client("red:5432", "blue:6379")
-    source = application(repositories / "moves", red, tcp_server("blue", "two", 6379), ask)
+    """`ask` is never replaced, so it knows only the addresses of the first deployment."""
+    red, blue, ask = tcp_server("red", "one", 5432), tcp_server("blue", "two", 5432), worker("ask")
+    green, client_name = tcp_server("green", "three", 5432), "iarnet-moves-ask-r1-0"
+    source = application(repositories / "moves", red, blue, ask)
     running.ok("deploy", source.url, "--name", "moves")
-    source.write("iarnet.yaml", render_manifest(red, tcp_server("blue", "three", 6379, 5432), ask)).commit()
-    assert "a dependency's address changed" in running.ok("plan", "moves").out
-    running.ok("deploy", "moves")
-    client_name = "iarnet-moves-ask-r2-0"
-    until(lambda: count_log_lines(engine, client_name)["blue says three"] > 10, "the new one finds it")
-    assert set(count_log_lines(engine, client_name)) <= {"red says one", "blue says two", "blue says three"}
+    for components in ((red, ask), (red, green, ask), (red, green, blue, ask)):
+        source.write("iarnet.yaml", render_manifest(*components)).commit()
+        running.ok("deploy", "moves")
+    for name, word in (("red", "one"), ("blue", "two"), ("green", "three")):
+        assert call_from(engine, client_name, f"{name}:5432") == word
     running.ok("delete", "moves", "--yes")
     assert list_engine_objects(running.docker_url, "moves") == []
+
+
+def test_reverse_proxy_reaches_many_components_on_one_port(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient
+) -> None:
+    """nginx sends the name of the `upstream` block or the visitor's `Host` header, not the component's name."""
+    names = [f"site{number}" for number in range(18)]
+    serve = "mkdir /www && echo {} > /www/index.html && exec httpd -f -p 8080 -h /www"
+    services: dict[str, object] = {
+        name: {"image": IMAGE, "command": ["sh", "-c", serve.format(name)], "expose": [8080], "mem_limit": "16m"}
+        for name in names
+    }
+    mount = "./proxy.conf:/etc/nginx/conf.d/default.conf:ro"
+    services["proxy"] = {"image": "nginx:stable", "volumes": [mount], "ports": ["80"], "depends_on": names}
+    locations = (f"location /{n}/ {{ proxy_set_header Host $host; proxy_pass http://{n}:8080/; }}" for n in names)
+    config = (
+        "upstream sites { server site1:8080; server site17:8080; }\n"
+        f"server {{ listen 80; location / {{ proxy_pass http://sites; }} {' '.join(locations)} }}\n"
+    )
+    compose = json.dumps({"services": services})
+    source = repository(repositories / "proxied", compose_DOT_yaml=compose, proxy_DOT_conf=config)
+    assert "reached directly" not in running.ok("deploy", source.url, "--name", "proxied").out
+    with httpx.Client(base_url=running.api("GET", "/api/v1/apps/proxied").json()["addresses"]["proxy"]) as http:
+        assert [http.get(f"/{name}/").text.strip() for name in names] == names
+        assert {http.get("/").text.strip() for _ in range(20)} == {"site1", "site17"}
+    assert len(engine.networks(filters={"label": "iarnet.app=proxied"})) == 1
+    running.ok("delete", "proxied", "--yes")
+
+
+def test_addresses_survive_a_pruned_network(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient
+) -> None:
+    """The recreated network has a new bridge, to which the route and the listeners must move."""
+    source = application(repositories / "pruned", tcp_server("red", "one", 5432), tcp_server("blue", "two", 5432))
+    running.ok("deploy", source.url, "--name", "pruned")
+    (before,) = engine.networks(filters={"label": "iarnet.app=pruned"})
+    running.kill()
+    for container in engine.containers(filters={"label": "iarnet.app=pruned"}):
+        engine.remove_container(container, force=True)
+    prune_networks(engine, "pruned")
+    running.up()
+    until(lambda: len(engine.containers(filters={"label": "iarnet.app=pruned"})) == 2, "both are recreated")
+    (after,) = engine.networks(filters={"label": "iarnet.app=pruned"})
+    assert after["Id"] != before["Id"]
+    for name, word in (("red", "one"), ("blue", "two")):
+        until(partial(responds_with, engine, "iarnet-pruned-red-r1-0", f"{name}:5432", word), f"{name} answers")
+    until(lambda: running.cli("delete", "pruned", "--yes").code == 0, "it is deleted")
+
+
+FORGE = """
+import socket, struct, sys
+source, target, text = socket.inet_aton(sys.argv[1]), sys.argv[2], sys.argv[3].encode()
+header = struct.pack("!BBHIBBH4s4s", 0x45, 0, 0, 0, 64, socket.IPPROTO_UDP, 0, source, socket.inet_aton(target))
+datagram = struct.pack("!4H", 40000, 5140, 8 + len(text), 0) + text
+socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW).sendto(header + datagram, (target, 0))
+"""
+SINK = """
+import socket
+sink = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+sink.bind(("", 5140))
+while True:
+    print(sink.recv(100).decode(), flush=True)
+"""
+
+
+def test_forged_source_address_from_another_bridge_is_ignored(
+    running: NodeProcess, repositories: Path, engine: docker.APIClient
+) -> None:
+    image, names = "python:3.12-slim", ("first", "second")
+    sink = {"image": image, "command": ["python", "-c", SINK], "expose": ["5140/udp"]}
+    compose = json.dumps({"services": dict.fromkeys(names, sink)})
+    source = repository(repositories / "sinks", compose_DOT_yaml=compose)
+    running.ok("deploy", source.url, "--name", "sinks")
+    (network,) = engine.networks(filters={"label": "iarnet.app=sinks"})
+    insider = str(IPv4Network(network["IPAM"]["Config"][0]["Subnet"])[40])
+
+    def has_received(name: str, address: str) -> bool:
+        for mode, text in (("bridge", "outside"), (network["Name"], "inside")):
+            command, options = ["python", "-c", FORGE, insider, address, text], {"NetworkMode": mode}
+            sender = engine.create_container(image, command, host_config=options)
+            engine.start(sender)
+            code = engine.wait(sender)["StatusCode"]
+            engine.remove_container(sender)
+            assert code == 0
+        return "inside" in count_log_lines(engine, f"iarnet-sinks-{name}-r1-0")
+
+    for route in running.api("GET", "/api/v1/communication/routes?app=sinks").json()["routes"]:
+        until(partial(has_received, route["component"], route["listens"].partition(":")[0]), "a datagram arrives")
+    assert [set(count_log_lines(engine, f"iarnet-sinks-{name}-r1-0")) for name in names] == [{"inside"}] * 2
+    running.ok("delete", "sinks", "--yes")

@@ -5,12 +5,11 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import contextmanager, nullcontext
-from datetime import UTC, datetime
+from contextlib import contextmanager, nullcontext, suppress
 from ipaddress import IPv4Network, ip_address
-from pathlib import Path
 
 import psutil
 import pytest
@@ -20,14 +19,12 @@ from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderInfo
-from iarnet.models.source import GitSource
-from iarnet.models.traffic import Service
-from iarnet.monitoring.service_network_repair import ServiceNetworkRepairer
+from iarnet.models.traffic import AppNetwork
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from iarnet.providers.docker.network import free_subnets
 from iarnet.providers.docker.provider import DockerProvider
 from tests.conftest import skip_missing
-from tests.contract.docker_engine import exec_output, prune_networks
+from tests.contract.docker_engine import exec_output
 from tests.contract.provider_harness import (
     PORT,
     TIMEOUT_S,
@@ -38,12 +35,23 @@ from tests.contract.provider_harness import (
     instance_spec,
 )
 from tests.integration.remote_engine import relay
-from tests.stores import new_store
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
 POOL = "10.210.0.0/16"
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
+
+ENSURE_NETWORK = """
+import asyncio, sys
+from iarnet.docker_engine.connection import DockerEngineConnection
+from iarnet.models.provider import ProviderInfo
+from iarnet.providers.docker.provider import DockerProvider
+
+url, owner, app = sys.argv[1:]
+info = ProviderInfo(id="local", name="Docker", type="docker")
+provider = DockerProvider(info, DockerEngineConnection(url), owner=owner, secrets=None)
+print(asyncio.run(provider.ensure_network(app, 2)).model_dump_json())
+"""
 
 _ALIAS = "iarnet-test-of-"
 
@@ -116,9 +124,9 @@ async def test_remote_engine_ignores_local_interfaces(harness: DockerHarness) ->
 
 async def test_network_size_determines_subnet(harness: DockerHarness) -> None:
     await harness.provider.deploy(instance_spec(harness, network_size=100))
-    assert _subnet(harness).prefixlen == 24
+    assert _subnet(harness).prefixlen == 23
     await harness.restarted().ensure_network(harness.app, network_size=1000)
-    assert _subnet(harness).prefixlen == 24, "a network is never resized"
+    assert _subnet(harness).prefixlen == 23, "a network is never resized"
 
 
 async def test_full_network_error_explains_how_to_resize(harness: DockerHarness) -> None:
@@ -135,61 +143,63 @@ async def test_full_network_error_explains_how_to_resize(harness: DockerHarness)
     assert await harness.provider.inspect(another.name) is None
 
 
-async def test_an_instance_reaches_every_address_of_its_app(harness: DockerHarness) -> None:
-    """Includes an empty network's bridge, which has no carrier: the host accepts any of its addresses."""
-    networks = [await harness.provider.ensure_network(harness.app, address_index) for address_index in (0, 1, 2)]
-    servers = [await asyncio.start_server(_reply_with_peer_address, network.address, 0) for network in networks]
-    deployed = await harness.provider.deploy(instance_spec(harness))
-    for network, server in zip(networks, servers, strict=True):
-        async with server:
-            reply = await _read_from(harness, deployed.name, network.address, server.sockets[0].getsockname()[1])
-        assert reply == deployed.address, f"from {network.subnet} to {network.address}"
+@pytest.mark.parametrize("remote", [False, True], ids=["netlink", "container"])
+async def test_service_addresses_work_until_the_network_is_removed(harness: DockerHarness, remote: bool) -> None:
+    async with relay(harness.url) as engine:
+        connection = DockerEngineConnection(f"tcp://127.0.0.1:{engine.port}" if remote else harness.url)
+        provider = harness.connected(connection)
+        network = await provider.ensure_network(harness.app, 64)
+        deployed = await provider.deploy(instance_spec(harness))
+        assert len({*network.addresses, deployed.address}) == 65
+        for address in (network.addresses[index] for index in (0, 1, -1)):
+            async with await asyncio.start_server(_reply_with_peer_address, address, 0) as server:
+                reply = await _read_from(harness, deployed.name, address, server.sockets[0].getsockname()[1])
+            assert reply == deployed.address, address
+        await provider.remove(deployed.name, 1)
+        await provider.release(harness.app, 1)
+    assert not _has_route(network)
+    assert harness.client.containers(all=True, filters={"label": f"{OWNER_LABEL}={harness.owner}"}) == []
 
 
-async def test_pruned_address_is_recreated_unchanged(harness: DockerHarness) -> None:
-    """`docker system prune` removes empty networks, because no container uses them."""
-    deployed = await harness.provider.deploy(instance_spec(harness))
-    before = await harness.provider.ensure_network(harness.app, 1)
-    await asyncio.to_thread(prune_networks, harness.client, harness.app)
-    names = [n["Name"] for n in harness.client.networks(names=[harness.names.network(harness.app)])]
-    assert names == [harness.names.network(harness.app)], "only the primary network is in use"
-    assert await harness.restarted().ensure_network(harness.app, 1) == before
-    assert (await harness.provider.inspect(deployed.name)) == deployed
-
-
-async def test_address_repair_restores_service_addresses(harness: DockerHarness, tmp_path: Path) -> None:
-    store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
-    await store.apps.create(harness.app, GitSource(url="https://example.org/app"))
-    provider = harness.provider
-    addresses = ServiceNetworkRepairer(provider, store.traffic)
-    await provider.ensure_network(harness.app)
-    additional = await provider.ensure_network(harness.app, 1)
-    fields = {"app": harness.app, "provider_id": provider.info.id, **dict(additional)}
-    served = Service(component="db", port=5432, protocol="tcp", address_index=1, **fields)
-    await store.traffic.set_services(harness.app, provider.info.id, [served])
-
-    additional_name = harness.names.network(harness.app, 1)
-    harness.client.remove_network(additional_name)
-    await addresses.repair()
-    (network,) = harness.client.networks(names=[additional_name])
-    assert network["IPAM"]["Config"][0]["Gateway"] == additional.address
-
-    await provider.release(harness.app, 1)
-    await addresses.repair()
-    assert not await harness.has_network(), "a released network is not recreated"
-    await store.aclose()
-
-
-@pytest.mark.parametrize("address_index", [0, 1])
-async def test_concurrent_processes_create_one_address(harness: DockerHarness, address_index: int) -> None:
-    if address_index:
-        await harness.provider.ensure_network(harness.app)
-    deployed = await asyncio.gather(
-        *(harness.restarted().ensure_network(harness.app, address_index) for _ in range(4))
+async def test_unprivileged_node_adds_service_addresses(harness: DockerHarness) -> None:
+    if not shutil.which("setpriv"):
+        skip_missing("setpriv")
+    without_net_admin = ("setpriv", "--bounding-set", "-net_admin", sys.executable, "-c", ENSURE_NETWORK)
+    process = await asyncio.create_subprocess_exec(
+        *without_net_admin, harness.url, harness.owner, harness.app, stdout=subprocess.PIPE
     )
-    assert len({network.address for network in deployed}) == 1
-    named = harness.client.networks(names=[harness.names.network(harness.app)])
-    assert len(named) == address_index + 1
+    assert _has_route(AppNetwork.model_validate_json((await process.communicate())[0]))
+
+
+@pytest.mark.parametrize("remote", [False, True], ids=["netlink", "container"])
+@pytest.mark.parametrize("start", ["restart", "deploy"])
+async def test_starting_an_instance_restores_the_route(harness: DockerHarness, remote: bool, start: str) -> None:
+    """A restart of the host stops the instances and removes the route."""
+    spec = instance_spec(harness, gateway_hosts={"api": 1})
+    async with relay(harness.url) as engine:
+        connection = DockerEngineConnection(f"tcp://127.0.0.1:{engine.port}" if remote else harness.url)
+        provider = harness.connected(connection)
+        await provider.deploy(spec)
+        network = await provider.ensure_network(harness.app, 2)
+        await provider.stop(spec.name)
+        _ip("route", "del", "local", f"{network.addresses[1]}/26", "dev", network.bridge)
+        with suppress(TimeoutError):  # the event stream ends, as it does with the host
+            async with asyncio.timeout(0):
+                await anext(provider.events(harness.owner))
+        await (provider.restart(spec.name) if start == "restart" else provider.deploy(spec))
+    assert _has_route(network)
+
+
+async def test_too_many_service_addresses_error_explains_how_to_resize(harness: DockerHarness) -> None:
+    await harness.provider.ensure_network(harness.app)
+    with pytest.raises(InsufficientCapacity, match="has 64 service addresses, but 65") as error:
+        await harness.provider.ensure_network(harness.app, 65)
+    assert "iarnet stop" in error.value.hint
+
+
+async def test_concurrent_processes_get_the_same_addresses(harness: DockerHarness) -> None:
+    networks = await asyncio.gather(*(harness.restarted().ensure_network(harness.app, 2) for _ in range(4)))
+    assert len(set(networks)) == len(harness.client.networks(names=[harness.names.network(harness.app)])) == 1
 
 
 @pytest.mark.parametrize("stale_bridge", [False, True], ids=["free", "stale bridge"])
@@ -208,14 +218,19 @@ async def test_gateway_address_belongs_to_host(harness: DockerHarness) -> None:
     network = await harness.provider.ensure_network(harness.app)
     assert IPv4Network(network.subnet) == _subnet(harness)
     addresses = {address.address for found in psutil.net_if_addrs().values() for address in found}
-    assert network.address in addresses
-    server = await asyncio.start_server(lambda _, writer: writer.close(), network.address, 0)
+    assert network.addresses[0] in addresses
+    server = await asyncio.start_server(lambda _, writer: writer.close(), network.addresses[0], 0)
     port = server.sockets[0].getsockname()[1]
     deployed = await harness.provider.deploy(instance_spec(harness, gateway_hosts={"api": 0}))
     async with server:
         run = harness.client.exec_create(deployed.id, ["nc", "-w", "5", "api", str(port)])
         await asyncio.to_thread(harness.client.exec_start, run["Id"])
     assert harness.client.exec_inspect(run["Id"])["ExitCode"] == 0
+
+
+def _has_route(network: AppNetwork) -> bool:
+    table = subprocess.run(["ip", "route", "show", "table", "local"], capture_output=True, text=True, check=True)
+    return f"local {network.addresses[1]}/26 dev {network.bridge} " in table.stdout
 
 
 async def _reply_with_peer_address(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -13,12 +13,12 @@ from iarnet.errors import IarnetError, SpecMismatch
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.lazy import LazyGateway
 from iarnet.providers.base import ImageSource, Provider
-from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
-DEFAULT_GATEWAY_IMAGE = GatewayImage("debian:bookworm-slim")
+DEFAULT_GATEWAY_IMAGE = GatewayImage(DEFAULT_BASE_IMAGE)
 """Envoy needs this image's C library, and the socket relay needs its Perl."""
 
 _REMOVE_TIMEOUT_S = 10.0

@@ -99,7 +99,7 @@ class EnvoyGateway:
         if instance.provider_id != self._provider_id or not instance.address:
             return
         async with self._lock(instance.app):
-            config = await self._state.read(instance.app)
+            config = await self._follow_bridge(instance, await self._state.read(instance.app))
             services = [service for service in config.services if service.component == instance.component]
             if not services:
                 return
@@ -194,12 +194,11 @@ class EnvoyGateway:
         """Return an error for each service whose listener Envoy rejected."""
         configs = {app: self._state.get_applied(app)} if app else self._state.applied
         return {
-            service.name: f"cannot open port {bind.port}: {reason}"
+            bind.service.name: f"cannot open port {bind.port}: {reason}"
             for name, config in configs.items()
             if (rejected := self._ads.rejected_resources(name))
             for bind in listener_addresses(config.services, self._publish_address)
             if (reason := rejected.get((LISTENER_TYPE, bind.name)))
-            for service in bind.services
         }
 
     async def ingress_bind_errors(self) -> dict[int, str]:
@@ -212,6 +211,15 @@ class EnvoyGateway:
 
     def _lock(self, app: str) -> asyncio.Lock:
         return self._locks.setdefault(app, asyncio.Lock())
+
+    async def _follow_bridge(self, instance: Instance, config: AppTrafficConfig) -> AppTrafficConfig:
+        """Move the services to the instance's bridge, which is new if the network was pruned and recreated."""
+        if not instance.bridge or all(service.bridge == instance.bridge for service in config.services):
+            return config
+        services = tuple(service.model_copy(update={"bridge": instance.bridge}) for service in config.services)
+        await self._store.set_services(instance.app, self._provider_id, services)
+        await self._apply(instance.app)
+        return config._replace(services=services)
 
     async def _refresh_all(self) -> None:
         """Apply the changes that other processes have stored. One app's rejection does not block the others."""

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
 from iarnet.models.volume import build_image_volume_key, build_volume_key
-from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.names import DockerNames, bridge_name
 
 OWNER_LABEL = "iarnet.owner"
 APP_LABEL = "iarnet.app"
@@ -138,12 +138,14 @@ def instance_from_container(container: dict[str, Any], provider_id: str) -> Inst
     state = container["State"]
     instance_state = parse_container_state(state["Status"])
     ended = instance_state in ("exited", "removed")
+    network = container["NetworkSettings"]["Networks"].get(container["HostConfig"]["NetworkMode"]) or {}
     return Instance(
         **_identity(container_labels, provider_id),
         id=container["Id"],
         state=instance_state,
         image=container["Config"]["Image"],
-        address=_address(container),
+        address=network.get("IPAddress") or None,
+        bridge=bridge_name(network["NetworkID"]) if network.get("IPAddress") else "",
         ports=_ports(container_labels.get(PORTS_LABEL, ""), container["HostConfig"].get("PortBindings") or {}),
         exit_code=state["ExitCode"] if ended else None,
         oom_killed=state["OOMKilled"],
@@ -295,11 +297,6 @@ def _message(state: dict[str, Any]) -> str:
     if state["Status"] == "paused":
         return "paused"
     return _EXIT_CODES.get(state["ExitCode"], "") if state["Status"] == "exited" else ""
-
-
-def _address(container: dict[str, Any]) -> str | None:
-    network = container["NetworkSettings"]["Networks"].get(container["HostConfig"]["NetworkMode"]) or {}
-    return network.get("IPAddress") or None
 
 
 def _ports(listed: str, bindings: dict[str, list[dict[str, str]] | None]) -> tuple[PortBinding, ...]:

@@ -1,6 +1,6 @@
 """Translation of the engine's event stream to provider events."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from typing import Any, Literal
 
 from iarnet.docker_engine.client import DockerEngineClient
@@ -23,7 +23,9 @@ _KINDS: dict[str, tuple[_EventKind, InstanceState]] = {
 }
 
 
-async def stream_events(engine: DockerEngineClient, provider_id: str, owner: str) -> AsyncIterator[ProviderEvent]:
+async def stream_events(
+    engine: DockerEngineClient, provider_id: str, owner: str
+) -> AsyncGenerator[ProviderEvent, None]:
     """Stream the lifecycle events of the owner's instances. Raises `ProviderUnavailable` when the stream ends."""
     filters = {
         "type": "container",

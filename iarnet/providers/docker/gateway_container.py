@@ -22,6 +22,8 @@ from iarnet.providers.docker.images import ImageFetcher
 
 RUNTIME_DIRECTORY = "/run/iarnet"
 
+DEFAULT_BASE_IMAGE = "debian:bookworm-slim"
+
 GATEWAY_LABEL = "iarnet.gateway"
 """The label that identifies a gateway container. Its value is a hash of the image and command."""
 

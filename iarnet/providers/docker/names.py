@@ -3,6 +3,11 @@
 from dataclasses import dataclass
 
 
+def bridge_name(network_id: str) -> str:
+    """Return the name of the host's interface in a bridge network."""
+    return f"br-{network_id[:12]}"
+
+
 @dataclass(frozen=True)
 class DockerNames:
     """Builds the Docker object names of the installation `owner`."""
@@ -13,10 +18,13 @@ class DockerNames:
         """Return the container name of an instance."""
         return f"{instance}.{self.owner}"
 
-    def network(self, app: str, address_index: int = 0) -> str:
-        """Return the name of an application's network, or of the empty network for an additional address."""
-        primary = f"iarnet-{app}.{self.owner}"
-        return f"{primary}.{address_index}" if address_index else primary
+    def network(self, app: str) -> str:
+        """Return the name of an application's network."""
+        return f"iarnet-{app}.{self.owner}"
+
+    def route_container(self, app: str) -> str:
+        """Return the name of the short-lived container that adds an application's service addresses."""
+        return f"iarnet-route.{self.owner}.{app}"
 
     def volume(self, app: str, component: str, volume: str) -> str:
         """Return the name of a component's volume."""

@@ -1,42 +1,36 @@
-"""Application networks: one small subnet from the pool per application, plus additional gateway addresses."""
+"""Application networks: one small subnet from the pool per application.
+
+The engine gives instances addresses from the lower half of a subnet. The upper half holds service addresses, on which
+the gateway listens (docs/decisions/0080-one-address-per-component.md).
+"""
 
 import asyncio
 import hashlib
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Network, ip_network
-from typing import Any
+from itertools import islice
+from typing import Any, NamedTuple
 
 import structlog
 from docker.types import IPAMConfig, IPAMPool
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
-from iarnet.errors import Conflict, InsufficientCapacity, NotFound, ProviderError, SpecMismatch
+from iarnet.errors import Conflict, InsufficientCapacity, ProviderError, SpecMismatch
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.docker.container_spec import APP_LABEL, OWNER_LABEL
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
-from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.local_routes import LocalRoutes
+from iarnet.providers.docker.names import DockerNames, bridge_name
 
 _log = structlog.get_logger(__name__)
 
-DEFAULT_PREFIX_LENGTH = 26
-"""Holds 61 instances; a /16 pool has 1,024 such subnets. Larger applications get a larger subnet."""
+DEFAULT_PREFIX_LENGTH = 25
+"""Holds 62 instances and 64 service addresses; a /16 pool has 512 such subnets. Larger applications get more."""
 
-_RESERVED_ADDRESSES = 3
-"""The network, gateway and broadcast addresses."""
-
-EMPTY_PREFIX_LENGTH = 30
-"""For an empty network that only provides an additional host address. Engines allow no smaller subnet."""
-
-_EMPTY_POOL_DIVISOR = 16
-"""Empty networks start in the last 1/16 of the pool, so that they don't fragment the larger subnets."""
-
-_NO_MASQUERADE = {"com.docker.network.bridge.enable_ip_masquerade": "false"}
-"""Keeps the source address of packets that the host sends from an empty network's address.
-
-The engine would otherwise masquerade a late reply to a datagram, which it treats as a new connection.
-"""
+_RESERVED_ADDRESSES = 2
+"""The network's and the host's address, both in the lower half."""
 
 _BRIDGE = re.compile(r"br-[0-9a-f]{12}")
 """The interface name of a Docker network, made of the first digits of its ID."""
@@ -50,24 +44,22 @@ def subnet_prefix_length(network_size: int) -> int:
 
     A network can't be resized later.
     """
-    return min(DEFAULT_PREFIX_LENGTH, 32 - (2 * network_size + _RESERVED_ADDRESSES - 1).bit_length())
+    return min(DEFAULT_PREFIX_LENGTH, 31 - (2 * network_size + _RESERVED_ADDRESSES - 1).bit_length())
 
 
 def free_subnets(
-    pool: str, name: str, taken: Iterable[IPv4Network], address_index: int = 0, prefix: int = DEFAULT_PREFIX_LENGTH
+    pool: str, name: str, taken: Iterable[IPv4Network], prefix: int = DEFAULT_PREFIX_LENGTH
 ) -> Iterator[IPv4Network]:
-    """Yield each subnet of `pool` that overlaps none of `taken`. `prefix` applies to address index 0 only.
+    """Yield each subnet of `pool` that overlaps none of `taken`.
 
     The start position is a hash of `name`. Processes that create the same network concurrently therefore try the same
     subnet first, and the engine lets only one succeed. A recreated network also tries its previous subnet first.
     """
-    prefix = EMPTY_PREFIX_LENGTH if address_index else prefix
     pool_network = IPv4Network(pool)
     if prefix < pool_network.prefixlen:
         return
     count = 1 << (prefix - pool_network.prefixlen)
-    start_range = max(1, count // _EMPTY_POOL_DIVISOR) if address_index else count
-    first = count - start_range + int.from_bytes(hashlib.sha256(name.encode()).digest()[:4]) % start_range
+    first = int.from_bytes(hashlib.sha256(name.encode()).digest()[:4]) % count
     occupied = list(taken)
     for position in range(first, first + count):
         address = int(pool_network.network_address) + (position % count << (32 - prefix))
@@ -76,57 +68,73 @@ def free_subnets(
             yield subnet
 
 
+class _Network(NamedTuple):
+    """An existing network. `address` is the host's; `services` is the range of service addresses, if it has one."""
+
+    subnet: str
+    address: str
+    bridge: str
+    services: IPv4Network | None
+
+
 class DockerNetworks:
     """Creates and removes application networks on one engine.
 
     On a local engine, subnets avoid this machine's other interfaces. A remote host's interfaces are not visible.
     """
 
-    def __init__(self, engine: DockerEngineClient, names: DockerNames, pool: str) -> None:
+    def __init__(self, engine: DockerEngineClient, names: DockerNames, pool: str, routes: LocalRoutes) -> None:
         self._engine = engine
         self._names = names
         self._pool = pool
+        self._routes = routes
 
-    async def ensure(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+    async def ensure(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
         """Return the application's network, creating it for `network_size` instances if necessary.
 
-        An additional address belongs to an empty network. Instances can reach it, because the host accepts packets
-        for any of its addresses on any bridge.
+        The first service address is the host's address in the network, so a single one needs no route.
 
         Raises:
             SpecMismatch: An unmanaged network has the same name.
-            InsufficientCapacity: The pool has no free subnet.
-            NotFound: `address_index` is not 0 and the application has no network.
+            InsufficientCapacity: The pool has no free subnet, or the subnet has too few service addresses.
         """
-        if not address_index:
-            return await self._get_or_create(app, 0, subnet_prefix_length(network_size))
-        name = self._names.network(app)
-        primary = await self._inspect(name)
-        if primary is None:
-            raise NotFound(
-                f"Network {name} was not found.",
-                where=self._engine.connection.url,
-                hint="Create the application's network first.",
+        network = await self._get_or_create(app, subnet_prefix_length(max(network_size, address_count)))
+        # The last address of the range is the subnet's broadcast address.
+        usable = network.services.num_addresses - 1 if network.services else 0
+        addresses = (network.address, *map(str, islice(network.services or (), min(usable, address_count - 1))))
+        if len(addresses) < address_count:
+            raise InsufficientCapacity(
+                f"The network of {app} has {len(addresses)} service addresses, but {address_count} are needed.",
+                where=self._names.network(app),
+                hint=f"Run `iarnet stop {app}` and deploy again. The network is then recreated with a larger subnet.",
             )
-        return AppNetwork(address=(await self._get_or_create(app, address_index)).address, subnet=primary.subnet)
+        if address_count > 1 and network.services:
+            await self._routes.ensure(app, network.services, network.bridge)
+        return AppNetwork(subnet=network.subnet, addresses=addresses, bridge=network.bridge)
 
-    async def _get_or_create(self, app: str, address_index: int, prefix: int = DEFAULT_PREFIX_LENGTH) -> AppNetwork:
-        name = self._names.network(app, address_index)
+    async def restore_addresses(self, app: str, used: Iterable[str]) -> None:
+        """Add the route again if one of the `used` addresses needs it. A restart of the host removes routes."""
+        network = await self._inspect(self._names.network(app))
+        if network and network.services and not {*used}.isdisjoint(map(str, network.services)):
+            await self._routes.ensure(app, network.services, network.bridge)
+
+    async def _get_or_create(self, app: str, prefix: int) -> _Network:
+        name = self._names.network(app)
         if existing := await self._inspect(name):
             return existing
         bridges, others = await self._host_subnets()
         taken = [*others, *await self._used_subnets()]
         # A bridge without a network was either left by another engine or belongs to a network that is being created,
         # possibly this one. Wait for the name to appear, and skip the subnet if it doesn't.
-        preferred = next(free_subnets(self._pool, name, taken, address_index, prefix), None)
+        preferred = next(free_subnets(self._pool, name, taken, prefix), None)
         if (
             preferred
             and any(preferred.overlaps(b) for b in bridges)
             and (existing := await self._wait_for_creation(name))
         ):
             return existing
-        for subnet in free_subnets(self._pool, name, [*taken, *bridges], address_index, prefix):
-            if created := await self._create(app, address_index, subnet) or await self._wait_for_creation(name):
+        for subnet in free_subnets(self._pool, name, [*taken, *bridges], prefix):
+            if created := await self._create(app, subnet) or await self._wait_for_creation(name):
                 return created
         raise InsufficientCapacity(
             f"The pool {self._pool} has no free subnet for network {name}.",
@@ -135,15 +143,11 @@ class DockerNetworks:
         )
 
     async def remove(self, app: str) -> None:
-        """Remove the application's networks, if any. Raises `Conflict` while containers are attached."""
+        """Remove the application's network, if any. Raises `Conflict` while containers are attached."""
         name = self._names.network(app)
-        await self._inspect(name)
-        filters = {"name": name, "label": f"{OWNER_LABEL}={self._names.owner}"}
-        names = [each["Name"] for each in await self._engine.query(lambda c: c.networks(filters=filters))]
-        for each in sorted(n for n in names if n == name or n.startswith(f"{name}.")):
-            await self._remove(each)
-
-    async def _remove(self, name: str) -> None:
+        if await self._inspect(name) is None:
+            return
+        await self._routes.remove_container(app)
         try:
             await none_if_not_found(self._engine.call(lambda c: c.remove_network(name)))
         except ProviderError as e:
@@ -166,7 +170,7 @@ class DockerNetworks:
             hint="Restart the Docker engine to remove it.",
         )
 
-    async def _inspect(self, name: str) -> AppNetwork | None:
+    async def _inspect(self, name: str) -> _Network | None:
         network = await none_if_not_found(self._engine.query(lambda c: c.inspect_network(name)))
         if network is None:
             return None
@@ -175,9 +179,9 @@ class DockerNetworks:
                 f"Network {name} already exists and is not managed by this node.",
                 hint=f"Remove it with `docker network rm {name}`, or rename the application.",
             )
-        return next(_to_app_network(pool) for pool in network["IPAM"]["Config"] if "." in pool["Subnet"])
+        return next(_to_network(network["Id"], pool) for pool in network["IPAM"]["Config"] if "." in pool["Subnet"])
 
-    async def _wait_for_creation(self, name: str) -> AppNetwork | None:
+    async def _wait_for_creation(self, name: str) -> _Network | None:
         """Wait briefly for a network that is being created: the engine reserves its subnet before its name."""
         with suppress(TimeoutError):
             async with asyncio.timeout(_RACE_TIMEOUT_S):
@@ -186,22 +190,21 @@ class DockerNetworks:
                 return existing
         return None
 
-    async def _create(self, app: str, address_index: int, subnet: IPv4Network) -> AppNetwork | None:
+    async def _create(self, app: str, subnet: IPv4Network) -> _Network | None:
         """Create the network, or return None if its name or subnet was taken in the meantime."""
-        created = AppNetwork(address=str(subnet[1]), subnet=str(subnet))
-        ipam = IPAMConfig(pool_configs=[IPAMPool(subnet=created.subnet, gateway=created.address)])
+        pool = IPAMPool(subnet=str(subnet), iprange=str(next(subnet.subnets())), gateway=str(subnet[1]))
+        ipam = IPAMConfig(pool_configs=[pool])
         labels = {OWNER_LABEL: self._names.owner, APP_LABEL: app}
-        options = _NO_MASQUERADE if address_index else None
-        name = self._names.network(app, address_index)
+        name = self._names.network(app)
         try:
-            await self._engine.call(
-                lambda c: c.create_network(name, "bridge", options, ipam, labels=labels, check_duplicate=True)
+            created = await self._engine.call(
+                lambda c: c.create_network(name, "bridge", None, ipam, labels=labels, check_duplicate=True)
             )
         except (Conflict, ProviderError) as e:
             if isinstance(e, Conflict) or "overlap" in e.message.lower():
                 return None
             raise
-        return created
+        return _to_network(created["Id"], pool)
 
     async def _host_subnets(self) -> tuple[list[IPv4Network], list[IPv4Network]]:
         """Return the subnets of this machine's Docker bridges and those of its other interfaces."""
@@ -216,7 +219,7 @@ class DockerNetworks:
         return [s for s in subnets if isinstance(s, IPv4Network)]
 
 
-def ipam_gateway_address(pool: dict[str, str]) -> str:
+def ipam_gateway_address(pool: Mapping[str, str]) -> str:
     """Return the host's address in a network, from an entry of its IPAM configuration.
 
     If the entry names no gateway, the engine uses the first address. That is also the case for the default bridge
@@ -225,5 +228,7 @@ def ipam_gateway_address(pool: dict[str, str]) -> str:
     return pool.get("Gateway") or str(ip_network(pool["Subnet"])[1])
 
 
-def _to_app_network(pool: dict[str, str]) -> AppNetwork:
-    return AppNetwork(address=ipam_gateway_address(pool), subnet=pool["Subnet"])
+def _to_network(id: str, pool: Mapping[str, Any]) -> _Network:
+    lower, upper = IPv4Network(pool["Subnet"]).subnets()
+    services = upper if pool.get("IPRange") == str(lower) else None
+    return _Network(pool["Subnet"], ipam_gateway_address(pool), bridge_name(id), services)

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import aclosing
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -43,9 +44,10 @@ from iarnet.providers.docker.container_spec import (
 )
 from iarnet.providers.docker.engine_info import check_engine_health
 from iarnet.providers.docker.fencing import EpochFence
-from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
+from iarnet.providers.docker.local_routes import LocalRoutes
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.network import DockerNetworks
 from iarnet.providers.docker.ports import HostPortChecker
@@ -86,6 +88,7 @@ class DockerProvider:
         gateway: Whether a gateway runs on this machine.
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
+        route_image: Image with Perl that adds service addresses where this process can't.
         clock: Returns the Unix time in seconds.
     """
 
@@ -102,6 +105,7 @@ class DockerProvider:
         gateway: bool = False,
         gateway_image: GatewayImage | None = None,
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
+        route_image: str = DEFAULT_BASE_IMAGE,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -119,12 +123,13 @@ class DockerProvider:
         self._start_slots = asyncio.Semaphore(concurrency)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._fence = EpochFence(self._engine, owner, info.id)
-        self._networks = DockerNetworks(self._engine, self._names, network_pool)
         self._volumes = DockerVolumes(self._engine, self._names)
         self._files = ContainerFileCopier(self._engine, secrets)
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine)
+        self._routes = LocalRoutes(self._engine, self._images, self._names, route_image)
+        self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
         self._stopper = ContainerStopper(self._slow_engine, clock)
         self.gateway_container = self._new_gateway_container()
         """The engine's gateway container, which may not exist yet; None if it is disabled."""
@@ -146,10 +151,10 @@ class DockerProvider:
             await self._fence.admit(spec.app, spec.epoch)
             return await self._adopt(spec) or await self._create(spec)
 
-    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
         """Return the application's bridge network, creating it from the pool if necessary."""
         async with self._lock(f"network of {app}"):
-            network = await self._networks.ensure(app, address_index, network_size)
+            network = await self._networks.ensure(app, address_count, network_size)
             fault_injection.crash_if_fault_armed("network.created")
             return network
 
@@ -185,7 +190,7 @@ class DockerProvider:
                 await self._remove_container(resource.id)
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
-        """Remove the application's networks and the given volumes, and drop its epoch."""
+        """Remove the application's network and the given volumes, and drop its epoch."""
         await self._fence.admit(app, epoch)
         async with self._lock(f"network of {app}"):
             await self._networks.remove(app)
@@ -211,6 +216,7 @@ class DockerProvider:
         async with self._lock(name):
             found = await self._require_container(name)
             await self._stopper.stop(found)
+            await self._restore_addresses(found)
             async with self._start_slots:
                 await self._engine.call(lambda c: c.start(found["Id"]))
             return instance_from_container(await self._require_container(name), self.info.id)
@@ -261,9 +267,16 @@ class DockerProvider:
         """Sample the CPU, memory and network usage of the owner's running containers."""
         return await self._sampler.usage(owner)
 
-    def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
+    async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
         """Stream the engine's container events for the owner's instances."""
-        return events.stream_events(self._engine, self.info.id, owner)
+        # A restart of the engine's host ends the stream, so routes are known to exist only while it is open.
+        self._routes.forget()
+        try:
+            async with aclosing(events.stream_events(self._engine, self.info.id, owner)) as stream:
+                async for event in stream:
+                    yield event
+        finally:
+            self._routes.forget()
 
     async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
         """Return whether the port is free. On a remote engine some conflicts are not detected."""
@@ -307,6 +320,7 @@ class DockerProvider:
         if found["State"]["Status"] in _UNSTARTABLE_STATES:
             await self._remove_container(found["Id"])
             return None
+        await self._restore_addresses(found)
         try:
             return await self._start(spec, found["Id"])
         except StaleEpoch:
@@ -321,11 +335,8 @@ class DockerProvider:
 
     async def _create(self, spec: InstanceSpec) -> Instance:
         await self._require_image_access(spec)
-        indexes = sorted({0, *spec.gateway_hosts.values()})
-        addresses = {
-            address_index: (await self.ensure_network(spec.app, address_index, spec.network_size)).address
-            for address_index in indexes
-        }
+        address_count = max(spec.gateway_hosts.values(), default=0) + 1
+        addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
         mounts = await self._volumes.ensure(spec)
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
@@ -356,6 +367,13 @@ class DockerProvider:
         except IarnetError:
             await self._remove_container(created["Id"])
             raise
+
+    async def _restore_addresses(self, container: dict[str, Any]) -> None:
+        """Restore the service addresses in a stopped container's `/etc/hosts`, in case the host has restarted."""
+        if used := [entry.partition(":")[2] for entry in container["HostConfig"].get("ExtraHosts") or ()]:
+            app = container["Config"]["Labels"][APP_LABEL]
+            async with self._lock(f"network of {app}"):
+                await self._networks.restore_addresses(app, used)
 
     async def _require_image_access(self, spec: InstanceSpec) -> None:
         if problem := find_image_access_problem(spec.app, spec.image, await self._engine.inspect_image(spec.image)):

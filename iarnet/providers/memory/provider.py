@@ -164,7 +164,7 @@ class MemoryProvider:
         """Return the address that `host` resolves to inside the instance, or None."""
         spec = self._get_entry(name).spec
         if self._network and host in spec.gateway_hosts:
-            return _network_at_index(self._network, spec.gateway_hosts[host]).address
+            return _service_address(self._network, spec.gateway_hosts[host])
         peers = (
             entry for entry in self._entries.values() if entry.spec.app == spec.app and host in entry.spec.aliases
         )
@@ -210,8 +210,8 @@ class MemoryProvider:
         await self._step("start", spec.name)
         return self._start(entry)
 
-    async def ensure_network(self, app: str, address_index: int = 0, network_size: int = 0) -> AppNetwork:
-        """Return the configured network, with a non-zero address index appended to its address."""
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+        """Return the configured network, with further addresses derived from its first one."""
         await self._step("ensure_network", app)
         if self._network is None:
             raise ProviderRefused(
@@ -219,14 +219,9 @@ class MemoryProvider:
                 where=self.info.id,
                 hint="Connect to its instances directly.",
             )
-        if address_index and app not in self.networks:
-            raise NotFound(
-                f"{app} has no network on provider {self.info.id}.",
-                where=self.info.id,
-                hint="Create the application's network first.",
-            )
         self.networks.add(app)
-        return _network_at_index(self._network, address_index)
+        addresses = tuple(_service_address(self._network, index) for index in range(address_count))
+        return self._network.model_copy(update={"addresses": addresses})
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Delete the instance, emitting `died` if it was running and then `removed`."""
@@ -539,8 +534,8 @@ class MemoryProvider:
         )
 
 
-def _network_at_index(network: AppNetwork, address_index: int) -> AppNetwork:
-    return network.model_copy(update={"address": f"{network.address}-{address_index}"}) if address_index else network
+def _service_address(network: AppNetwork, address_index: int) -> str:
+    return f"{network.addresses[0]}-{address_index}" if address_index else network.addresses[0]
 
 
 def _host_ports(spec: InstanceSpec) -> set[HostPort]:

@@ -17,7 +17,7 @@ from tests.contract.gateway_doubles import RecordingGateway, SingleItemRegistry,
 from tests.contract.store.builders import GIT, NAME, ManualClock, begin_input, lease, spec
 from tests.stores import new_store
 
-NETWORK = AppNetwork(address="10.210.8.1", subnet="10.210.8.0/26")
+NETWORK = AppNetwork(addresses=("10.210.8.1",), subnet="10.210.8.0/26")
 
 
 def operation_input(epoch: int, kind: str, **values: Any) -> OperationInput:

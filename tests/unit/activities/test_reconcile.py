@@ -54,7 +54,7 @@ class ReconcileHarness:
         self.store = store
         self.faults: dict[str, Exception] = {}
         self.provider = MemoryProvider(
-            PROVIDER_ID, home="here", network=AppNetwork(address="a", subnet="s"), faults=self._fault
+            PROVIDER_ID, home="here", network=AppNetwork(addresses=("a",), subnet="s"), faults=self._fault
         )
         self.secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
         registry = ProviderRegistry(node="here", owner=OWNER, secrets=self.secrets)

@@ -89,9 +89,9 @@ def test_without_gateway_only_ports_in_scope_close() -> None:
     without = make_snapshot(gateway=False, p=(WEB, DB))
     assert without.proxied_components("p", [component(WEB)], specs, rolling_back=False) == []
     port_diff, _ = without.diff_gateway_ports("p", [], {}, None)
-    assert (set(port_diff.before), port_diff.after, port_diff.moved) == ({WEB, DB}, (), {"web", "db"})
+    assert (set(port_diff.before), port_diff.after) == ({WEB, DB}, ())
     port_diff, _ = without.diff_gateway_ports("p", [], {}, {"web"})
-    assert (port_diff.after, port_diff.moved) == ((DB,), {"web"})
+    assert port_diff.after == (DB,)
 
 
 @pytest.mark.parametrize("gateway", [True, False])

@@ -60,7 +60,7 @@ async def test_every_kind_of_resource_is_accepted(envoy: FileEnvoy) -> None:
     await envoy.start(
         build(
             service("api", ports[0], host_port=ports[4]),
-            service("web", ports[0], "websocket"),
+            service("web", ports[0], "websocket", address="127.0.0.3"),
             service("rpc", ports[1], "grpc"),
             service("db", ports[2], "tcp", host_port=ports[5]),
             service("dns", ports[3], "udp", host_port=ports[5]),
@@ -186,22 +186,18 @@ async def test_http_port_proxies_other_protocols(envoy: FileEnvoy, backends: Bac
     assert await exchange("127.0.0.1", greeting, b"") == b"220 ready\r\n"
 
 
-async def test_shared_port_routes_by_host_header(envoy: FileEnvoy, backends: Backends) -> None:
+async def test_address_selects_the_component_whatever_the_host_header(envoy: FileEnvoy, backends: Backends) -> None:
     port = free_port()
     await backends.web("127.0.1.1", port, "api")
     await backends.web("127.0.1.2", port, "web")
     await envoy.start(
         build(
-            *(service("api", port), service("web", port)),
+            *(service("api", port), service("web", port, address="127.0.0.3")),
             *(endpoint("api", "127.0.1.1"), endpoint("web", "127.0.1.2")),
         )
     )
-    for host in ("api", "web", f"API:{port}"):
-        expected = host.partition(":")[0].lower()
-        assert await count_responses(port, 1, headers={"host": host}) == {expected: 1}
-    async with client(port) as http:
-        assert (await http.get("/", headers={"host": "other"})).status_code == 404
-    assert await exchange("127.0.0.1", port, b"\x00\x01 not HTTP") == b""
+    for host in ("api", "web", "other"):
+        assert await count_responses(port, 1, headers={"host": host}) == {"api": 1}
 
 
 async def test_routes_match_path_header_cookie_and_host(envoy: FileEnvoy, backends: Backends) -> None:

@@ -85,7 +85,7 @@ def test_names_are_stable() -> None:
 
 def test_output_is_independent_of_input_order() -> None:
     inputs = [
-        *(service("api", 8080), service("web", 8080), service("web", 80, host_port=20000), service("db", 1, "tcp")),
+        *(service("api", 8080), service("web", 8081), service("web", 80, host_port=20000), service("db", 1, "tcp")),
         *(endpoint(address=f"127.0.1.{n}", revision=n, state="held") for n in (1, 2, 3)),
         *(
             route(
@@ -340,7 +340,7 @@ def test_route_overrides_retry_count(retries: int | None, times: list[int]) -> N
 
 def test_endpoint_change_rebuilds_only_its_load_assignment() -> None:
     def app(*extra: Endpoint) -> XdsResources:
-        return build(service(), service(component="web"), route(headers={"beta": "yes"}), *extra)
+        return build(service(), service(component="web", address="127.0.0.3"), route(headers={"beta": "yes"}), *extra)
 
     before = app()
     after = app(Endpoint(app="shop", component="api", instance="new", provider_id="local", address="127.0.0.9"))

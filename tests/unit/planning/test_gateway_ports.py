@@ -7,13 +7,14 @@ from hypothesis import strategies as st
 
 from iarnet.gateway.envoy.config.listeners import listener_addresses
 from iarnet.models.component import CircuitBreakerLimits, Component, HealthCheck, OutlierDetection, Port
+from iarnet.models.instance import InstanceSpec
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import PortProtocol, ServedPort, Service
 from iarnet.planning.gateway_ports import (
-    MAX_GATEWAY_ADDRESSES,
     GatewayPortsDiff,
     add_gateway_listener_operations,
     assign_gateway_ports,
+    find_components_with_stale_addresses,
 )
 
 WEB = ServedPort(component="web", port=8080, host_port=20000)
@@ -44,7 +45,10 @@ def test_serves_all_ports_except_those_of_jobs() -> None:
         component("migrate", Port(port=9000), kind="job"),
         component("worker"),
     ]
-    assert assign_gateway_ports(components, {"web/8080/tcp": 20000}, [], 1) == ((WEB, DB), [])
+    assert assign_gateway_ports(components, {"web/8080/tcp": 20000}, [], 1) == (
+        (WEB, DB.model_copy(update={"address_index": 1})),
+        [],
+    )
 
 
 def test_gateway_health_checks_the_probed_port() -> None:
@@ -85,14 +89,6 @@ def test_changed_health_check_updates_listener() -> None:
     assert [(op.id, op.serves) for op in plan] == [("serve.p", (changed,))]
 
 
-def test_http_components_share_a_port() -> None:
-    found, notes = assign_gateway_ports(
-        [component("web", Port(port=8080)), component("api", Port(port=8080))], {}, [], 1
-    )
-    assert [port.component for port in found] == ["web", "api"]
-    assert notes == []
-
-
 def database(name: str, port: int = 5432, *more: Port) -> Component:
     return component(name, Port(port=port, protocol="tcp"), *more)
 
@@ -104,12 +100,10 @@ def address_indexes(found: Sequence[ServedPort]) -> dict[str, int]:
     return dict(at)
 
 
-def test_port_conflict_moves_all_ports_to_next_address() -> None:
-    others = [database("other", 5432, Port(port=9090)), database("third"), database("fourth", 5433)]
-    found, notes = assign_gateway_ports([database("db"), *others], {}, [], 1)
-    assert address_indexes(found) == {"db": 0, "other": 1, "third": 2, "fourth": 0}
-    assert len(found) == 5
-    assert notes == []
+def test_each_component_gets_its_own_address() -> None:
+    many = [component(f"web-{n}", Port(port=8080), Port(port=9000 + n)) for n in range(100)]
+    found, notes = assign_gateway_ports([*many, database("db")], {}, [], 1)
+    assert (sorted(address_indexes(found).values()), notes) == (list(range(101)), [])
 
 
 def test_component_with_foreign_bound_port_is_reached_directly() -> None:
@@ -120,40 +114,37 @@ def test_component_with_foreign_bound_port_is_reached_directly() -> None:
     assert [note for note in notes if "db is reached directly" in note and "5432" in note] == notes != []
 
 
-def test_http_and_tcp_cannot_share_port() -> None:
-    found, _ = assign_gateway_ports(
-        [component("web", Port(port=5432)), database("db"), component("api", Port(port=5432))], {}, [], 1
-    )
-    assert address_indexes(found) == {"web": 0, "db": 1, "api": 0}
-
-
 def test_served_component_keeps_its_address() -> None:
     three = [database("a"), database("b"), database("c")]
     first, _ = assign_gateway_ports(three, {}, [], 1)
     assert address_indexes(assign_gateway_ports(three[::-1], {}, first, 1)[0]) == address_indexes(first)
     found, _ = assign_gateway_ports([database("new"), *three[1:]], {}, first, 1)
-    assert address_indexes(found) == {"b": 1, "c": 2, "new": 3}, "the port of the removed component is not free yet"
+    assert address_indexes(found) == {"b": 1, "c": 2, "new": 3}, "the removed component's address is not free yet"
     again, _ = assign_gateway_ports([database("newer"), *three[1:]], {}, found[:2], 1)
     assert address_indexes(again) == {"b": 1, "c": 2, "newer": 0}
 
 
-def test_component_moves_when_added_port_conflicts() -> None:
-    db, cache = database("db"), database("cache", 6379)
-    before, _ = assign_gateway_ports([db, cache], {}, [], 1)
-    after, _ = assign_gateway_ports([database("db", 5432, Port(port=6379, protocol="tcp")), cache], {}, before, 1)
-    assert address_indexes(after) == {"db": 1, "cache": 0}
-    assert GatewayPortsDiff(before, after).moved == {"db"}
-    assert GatewayPortsDiff(after, before[1:]).moved == {"db"}
-    assert GatewayPortsDiff(before, before).moved == set()
+def test_address_that_instances_still_resolve_is_reserved() -> None:
+    resolved = {"a": 0, "b": 1}
+    before, _ = assign_gateway_ports([database("a"), database("c")], {}, [], 1, resolved=resolved)
+    after, _ = assign_gateway_ports([database(name) for name in "acb"], {}, before, 1, resolved=resolved)
+    assert address_indexes(after) == {"a": 0, "b": 1, "c": 2}
 
 
-def test_component_beyond_address_limit_is_reached_directly() -> None:
-    many = [database(f"db-{n}", 5432, Port(port=8080)) for n in range(MAX_GATEWAY_ADDRESSES + 1)]
-    found, notes = assign_gateway_ports(many, {}, [], 1)
-    assert sorted(address_indexes(found).values()) == list(range(MAX_GATEWAY_ADDRESSES))
-    (note,) = notes
-    assert note.startswith(f"db-{MAX_GATEWAY_ADDRESSES} is reached directly")
-    assert f"port 5432, 8080 is in use on all {MAX_GATEWAY_ADDRESSES} addresses" in note
+def test_instances_with_an_outdated_address_are_found() -> None:
+    components = [component("web"), component("db").model_copy(update={"aliases": ("store",)})]
+
+    def is_stale(running: dict[str, int], desired: dict[str, int]) -> bool:
+        names = {"name": "web-0", "app": "shop", "component": "web", "kind": "web", "owner": "me", "image": "a"}
+        old, new = (
+            InstanceSpec(**names, revision=1, replica=0, epoch=1, gateway_hosts=h) for h in (running, desired)
+        )
+        return find_components_with_stale_addresses([old], [new], components) == {"web"}
+
+    assert is_stale({"store": 1}, {"store": 2}), "the alias moved to another component"
+    assert is_stale({"db": 1}, {}), "the component is now reached directly"
+    assert not is_stale({"db": 1, "removed": 2}, {"db": 1})
+    assert not is_stale({}, {"db": 1}), "the engine resolves the name"
 
 
 PROTOCOLS = st.sampled_from(["http", "grpc", "websocket", "tcp", "udp"])
@@ -179,13 +170,6 @@ def test_listeners_never_conflict(changes: list[dict[str, dict[int, PortProtocol
                 {(s.address, s.port, s.transport) for s in services}
             )
         before = after
-
-
-def test_udp_and_tcp_do_not_conflict() -> None:
-    dns = component("dns", Port(port=53, protocol="tcp"), Port(port=53, protocol="udp"))
-    assert address_indexes(assign_gateway_ports([dns], {}, [], 1)[0]) == {"dns": 0}
-    clients = [component("ask", Port(port=53, protocol="tcp")), component("tell", Port(port=53, protocol="udp"))]
-    assert address_indexes(assign_gateway_ports(clients, {}, [], 1)[0]) == {"ask": 0, "tell": 0}
 
 
 def test_privileged_port_is_not_served() -> None:
@@ -250,12 +234,3 @@ def test_admits_kept_instances_to_new_gateway() -> None:
         [], {"p": GatewayPortsDiff(before=(WEB,), after=(WEB,), admits=("iarnet-shop-web-r1-0",))}
     )
     assert [(op.kind, op.admits) for op in plan] == [("serve", ("iarnet-shop-web-r1-0",))]
-
-
-def test_component_with_static_ip_does_not_share_port() -> None:
-    """A request to an IP address has no Host header that identifies the component."""
-    web = component("web", Port(port=8080))
-    named = component("api", Port(port=8080)).model_copy(update={"aliases": ("my_api",)})
-    fixed = component("db", Port(port=8080)).model_copy(update={"aliases": ("172.20.0.2",)})
-    ports, _ = assign_gateway_ports([web, named, fixed], {}, (), 1)
-    assert {port.component: port.address_index for port in ports} == {"web": 0, "api": 0, "db": 1}

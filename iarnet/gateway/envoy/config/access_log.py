@@ -75,13 +75,10 @@ _FAILURE_FILTERS: dict[AccessLogKind, list[Any]] = {
 log = structlog.get_logger()
 
 
-def virtual_host_metadata(component: str, app: str = "") -> dict[str, Any]:
-    """Return the metadata that identifies a virtual host's component in the access log.
-
-    It is needed on listeners with several virtual hosts. Pass `app` if the listener is shared between apps.
-    """
+def virtual_host_metadata(component: str, app: str) -> dict[str, Any]:
+    """Return the metadata that identifies a virtual host's component in the access log of a shared listener."""
     fields = {"component": component, "app": app}
-    return {"filter_metadata": {"iarnet": {"fields": {k: {"string_value": v} for k, v in fields.items() if v}}}}
+    return {"filter_metadata": {"iarnet": {"fields": {k: {"string_value": v} for k, v in fields.items()}}}}
 
 
 def build_access_log(path: Path, app: str, component: str, kind: AccessLogKind) -> list[Any]:

@@ -4,7 +4,6 @@ Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/listener/v
 """
 
 import socket
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
@@ -24,7 +23,7 @@ from envoy.extensions.filters.udp.udp_proxy.v3.route_pb2 import Route as UdpRout
 from envoy.extensions.filters.udp.udp_proxy.v3.udp_proxy_pb2 import UdpProxyConfig
 from envoy.extensions.request_id.uuid.v3.uuid_pb2 import UuidRequestIdConfig
 
-from iarnet.gateway.envoy.config.access_log import COMPONENT_FROM_METADATA, build_access_log
+from iarnet.gateway.envoy.config.access_log import build_access_log
 from iarnet.gateway.envoy.config.clusters import (
     KEEPALIVE_IDLE_S,
     KEEPALIVE_INTERVAL_S,
@@ -79,6 +78,8 @@ _LARGEST_DATAGRAM = {"max_rx_datagram_size": {"value": 65535}}
 _NO_TIMEOUT = timedelta(0)
 _FALSE = {"value": False}
 
+_SO_BINDTODEVICE = 25  # socket(7); Python defines it only on Linux
+
 _REUSE_PORT = {
     "level": socket.SOL_SOCKET,
     "name": socket.SO_REUSEPORT,
@@ -106,58 +107,65 @@ SOCKET_OPTIONS = [
 
 @dataclass(frozen=True)
 class ListenerAddress:
-    """A listener's address and port, and the services behind it.
+    """A listener's address and port, and the service behind it.
 
-    Only clients in `subnet` may connect; None allows all.
+    A `published` listener accepts all clients, any other only those in the application's network.
     """
 
-    app: str
+    service: Service
     address: str
     port: int
-    subnet: str | None
-    services: tuple[Service, ...]
+    published: bool = False
+
+    @property
+    def subnet(self) -> str | None:
+        """The subnet that clients must be in, or None if all may connect."""
+        return None if self.published else self.service.subnet
+
+    @property
+    def bridge(self) -> str:
+        """The interface on which packets must arrive, or "" if any will do."""
+        return "" if self.published else self.service.bridge
 
     @property
     def udp(self) -> bool:
         """Whether the listener uses UDP."""
-        return self.services[0].protocol == "udp"
+        return self.service.protocol == "udp"
 
     @property
     def http(self) -> bool:
-        """Whether the services use an HTTP-based protocol."""
-        return self.services[0].protocol in HTTP_PROTOCOLS
-
-    @property
-    def grpc(self) -> bool:
-        """Whether any of the services uses gRPC."""
-        return any(service.protocol == "grpc" for service in self.services)
+        """Whether the service uses an HTTP-based protocol."""
+        return self.service.protocol in HTTP_PROTOCOLS
 
     @property
     def name(self) -> str:
         """The Envoy resource name: `app/address:port/transport`."""
-        return f"{self.app}/{self.address}:{self.port}/{'udp' if self.udp else 'tcp'}"
+        return f"{self.service.app}/{self.address}:{self.port}/{self.service.transport}"
 
 
 def listener_addresses(services: Iterable[Service], publish_address: str) -> list[ListenerAddress]:
-    """Group services by the address and port they listen on, including their host ports on `publish_address`.
+    """Return a listener address for each service, and another on `publish_address` for each host port.
 
     Raises:
-        ValueError: Two services share an address and port and can't be distinguished by hostname.
+        ValueError: Two services share an address and port.
     """
-    by_address: dict[tuple[str, int, bool], list[tuple[Service, str | None]]] = defaultdict(list)
+    found: dict[str, ListenerAddress] = {}
     for service in services:
-        udp = service.protocol == "udp"
-        by_address[service.address, service.port, udp].append((service, service.subnet))
+        binds = [ListenerAddress(service, service.address, service.port)]
         if service.host_port is not None:
-            by_address[publish_address, service.host_port, udp].append((service, None))
-    return [_listener_address(address, port, entries) for (address, port, _), entries in by_address.items()]
+            binds.append(ListenerAddress(service, publish_address, service.host_port, published=True))
+        for bind in binds:
+            if (other := found.setdefault(bind.name, bind)) is not bind:
+                names = f"{other.service.name}, {service.name}"
+                raise ValueError(f"{bind.address}:{bind.port} is requested by several services: {names}")
+    return list(found.values())
 
 
 @lru_cache(maxsize=256)
 def build_listener(bind: ListenerAddress, *, only_http: bool, log: Path | None = None) -> Any:
     """Build the Envoy listener for an address.
 
-    On an HTTP port with a single service, non-HTTP connections are proxied as plain TCP unless `only_http` is set.
+    On an HTTP port, non-HTTP connections are proxied as plain TCP unless `only_http` is set.
     `log` is the path of the access log.
     """
     common = {
@@ -170,44 +178,38 @@ def build_listener(bind: ListenerAddress, *, only_http: bool, log: Path | None =
                 "port_value": bind.port,
             }
         },
-        # The app network's bridge may come up after the listener.
-        "freebind": {"value": bind.subnet is not None},
+        # After a restart of the host, the route to the address may be added after the listener.
+        "freebind": {"value": not bind.published},
     }
     if bind.udp:
         return Listener(
             **common,
+            socket_options=_bridge_options(bind),
             udp_listener_config={"downstream_socket_config": _LARGEST_DATAGRAM},
             listener_filters=[_udp_proxy(bind)],
         )
     return Listener(
         **common,
-        # All threads share one socket; `connection_balance_config` spreads the connections.
-        enable_reuse_port=_FALSE,
+        # Envoy can move a listener to the bridge of a recreated network only if each thread has its own socket.
+        # Otherwise all threads share one. Either way, `connection_balance_config` spreads the connections.
+        enable_reuse_port={"value": bool(bind.bridge)},
         connection_balance_config=EXACT_CONNECTION_BALANCE,
-        socket_options=SOCKET_OPTIONS,
+        socket_options=[*SOCKET_OPTIONS, *_bridge_options(bind)],
         **_filter_chains(bind, only_http=only_http, log=log),
         **(_protocol_detection(bind) if bind.http else {}),
     )
 
 
-def _listener_address(address: str, port: int, entries: list[tuple[Service, str | None]]) -> ListenerAddress:
-    ordered = tuple(sorted((service for service, _ in entries), key=lambda s: s.name))
-    subnets = {subnet for _, subnet in entries}
-    by_host = (
-        len(subnets) == 1
-        and None not in subnets
-        and all(s.protocol in HTTP_PROTOCOLS for s in ordered)
-        and len({s.component for s in ordered}) == len(ordered)
-    )
-    if len(ordered) > 1 and not by_host:
-        raise ValueError(f"{address}:{port} is requested by several services: {', '.join(s.name for s in ordered)}")
-    return ListenerAddress(ordered[0].app, address, port, subnets.pop(), ordered)
+def _bridge_options(bind: ListenerAddress) -> list[dict[str, Any]]:
+    """Return the socket options that accept packets only from the bridge. A source address can be forged."""
+    option = {"level": socket.SOL_SOCKET, "name": _SO_BINDTODEVICE, "state": "STATE_PREBIND"}
+    return [{**option, "buf_value": bind.bridge.encode()}] if bind.bridge else []
 
 
 def _protocol_detection(bind: ListenerAddress) -> dict[str, Any]:
     # Inspect even if no chain accepts non-HTTP traffic, so that adding one changes only the filter chains. Envoy
     # applies such an update without draining other connections.
-    timeout_s = PUBLISHED_PROTOCOL_DETECTION_TIMEOUT_S if bind.subnet is None else PROTOCOL_DETECTION_TIMEOUT_S
+    timeout_s = PUBLISHED_PROTOCOL_DETECTION_TIMEOUT_S if bind.published else PROTOCOL_DETECTION_TIMEOUT_S
     return {
         "listener_filters": [build_envoy_extension_config("envoy.filters.listener.http_inspector", HttpInspector())],
         "listener_filters_timeout": timedelta(seconds=timeout_s),
@@ -220,7 +222,7 @@ def _filter_chains(bind: ListenerAddress, *, only_http: bool, log: Path | None) 
     if not bind.http:
         return _with_matcher(bind, [tcp], select_filter_chain("tcp"))
     http = {"name": "http", "filters": [_connection_manager(bind, log)]}
-    if only_http or len(bind.services) > 1:
+    if only_http:
         return _with_matcher(bind, [http], build_http_protocol_matcher(select_filter_chain("http"), None))
     return _with_matcher(
         bind, [http, tcp], build_http_protocol_matcher(select_filter_chain("http"), select_filter_chain("tcp"))
@@ -235,12 +237,13 @@ def _with_matcher(bind: ListenerAddress, chains: list[dict[str, Any]], on_match:
 
 
 def _connection_manager(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
+    service, grpc = bind.service, bind.service.protocol == "grpc"
     return build_http_connection_manager(
         bind.name,
-        published=bind.subnet is None,
-        grpc=bind.grpc,
-        log=build_access_log(log, bind.app, _logged_component(bind), "grpc" if bind.grpc else "http") if log else [],
-        default_host=bind.services[0].component if len(bind.services) == 1 else "",
+        published=bind.published,
+        grpc=grpc,
+        log=build_access_log(log, service.app, service.component, "grpc" if grpc else "http") if log else [],
+        default_host=service.component,
     )
 
 
@@ -284,15 +287,11 @@ def _http_filters(*, grpc: bool) -> list[dict[str, Any]]:
     return [*([build_envoy_extension_config("envoy.filters.http.grpc_stats", GrpcStats())] if grpc else []), router]
 
 
-def _logged_component(bind: ListenerAddress) -> str:
-    return bind.services[0].component if len(bind.services) == 1 else COMPONENT_FROM_METADATA
-
-
 def _tcp_proxy(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
     proxy = TcpProxy(
         stat_prefix="tcp",
-        access_log=build_access_log(log, bind.app, _logged_component(bind), "tcp") if log else [],
-        cluster=cluster_name(bind.services[0]),
+        access_log=build_access_log(log, bind.service.app, bind.service.component, "tcp") if log else [],
+        cluster=cluster_name(bind.service),
         # Database clients hold idle connections open indefinitely.
         idle_timeout=_NO_TIMEOUT,
         max_connect_attempts={"value": TCP_CONNECT_ATTEMPTS},
@@ -302,7 +301,7 @@ def _tcp_proxy(bind: ListenerAddress, log: Path | None) -> dict[str, Any]:
 
 
 def _udp_proxy(bind: ListenerAddress) -> dict[str, Any]:
-    to_service = {"action": build_envoy_extension_config("route", UdpRoute(cluster=cluster_name(bind.services[0])))}
+    to_service = {"action": build_envoy_extension_config("route", UdpRoute(cluster=cluster_name(bind.service)))}
     proxy = UdpProxyConfig(
         stat_prefix="udp",
         matcher=to_root_matcher(build_source_subnet_matcher(bind.subnet, to_service)),

@@ -58,7 +58,7 @@ def build_xds_resources(
         access_log: File for failed and sampled requests.
 
     Raises:
-        ValueError: Two services share an address and port and can't be distinguished by hostname.
+        ValueError: Two services share an address and port.
     """
     services = sorted(services, key=lambda s: s.name)
     resolver = RouteResolver(services, endpoints if routing_endpoints is None else routing_endpoints)
@@ -95,13 +95,13 @@ def build_xds_resources(
                 http1_name, service.port, instances, service.ejection
             )
     for bind in listener_addresses(services, publish_address):
-        listener_routes = tuple(tuple(routes_by_service[service.name]) for service in bind.services)
+        listener_routes = tuple(routes_by_service[bind.service.name])
         # A user-defined route declares the port to be HTTP, so other traffic must not bypass the route.
         built[LISTENER_TYPE][bind.name] = build_listener(
-            bind, only_http=bind.http and any(listener_routes), log=access_log
+            bind, only_http=bind.http and bool(listener_routes), log=access_log
         )
         if bind.http:
-            built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.services, listener_routes)
+            built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.service, listener_routes)
     return built
 
 

@@ -12,7 +12,6 @@ from typing import Any
 from envoy.config.route.v3.route_pb2 import RouteConfiguration
 from envoy.extensions.retry.host.previous_hosts.v3.previous_hosts_pb2 import PreviousHostsPredicate
 
-from iarnet.gateway.envoy.config.access_log import virtual_host_metadata
 from iarnet.gateway.envoy.config.clusters import cluster_name
 from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config
 from iarnet.models.traffic import Route, RouteBackend, Service
@@ -30,46 +29,23 @@ _NO_TIMEOUT = timedelta(0)
 
 
 @lru_cache(maxsize=32)  # small, because an entry can hold thousands of routes
-def build_route_configuration(
-    name: str, services: tuple[Service, ...], routes: tuple[tuple[ResolvedRoute[Service], ...], ...]
-) -> Any:
-    """Build a listener's route configuration.
-
-    A single service receives every request; several are distinguished by the `Host` header. `routes` holds the
-    user-defined routes of each service, in the order of `services`.
-    """
-    is_single = len(services) == 1
-    domains = _domains(services)
+def build_route_configuration(name: str, service: Service, routes: tuple[ResolvedRoute[Service], ...]) -> Any:
+    """Build a listener's route configuration. `service` gets every request that none of its `routes` matches."""
     return RouteConfiguration(
         name=name,
         virtual_hosts=[
             {
                 "name": f"{service.app}/{service.component}",
-                **({} if is_single else {"metadata": virtual_host_metadata(service.component)}),
-                "domains": ["*"] if is_single else domains[service.name],
+                "domains": ["*"],
                 "routes": [
-                    *(_route(resolved) for resolved in _by_precedence(service_routes) if resolved.backends),
+                    *(_route(resolved) for resolved in _by_precedence(routes) if resolved.backends),
                     {"match": {"prefix": "/"}, "route": {"cluster": cluster_name(service), "timeout": _NO_TIMEOUT}},
                 ],
                 "retry_policy": _retry_policy(DEFAULT_RETRIES),
             }
-            for service, service_routes in zip(services, routes, strict=True)
         ],
         validate_clusters={"value": False},
     )
-
-
-def _domains(services: Sequence[Service]) -> dict[str, list[str]]:
-    """Return the hostnames of each service. Envoy requires them to be unique; component names win over aliases."""
-    owners = {service.component: service.name for service in services}
-    for service in services:
-        for name in service.names:
-            owners.setdefault(name.lower(), service.name)
-    return {
-        service.name: [f"{name}{port}" for name, owner in owners.items() if owner == service.name
-                       for port in ("", f":{service.port}")]
-        for service in services
-    }  # fmt: skip
 
 
 def _by_precedence(routes: Iterable[ResolvedRoute[Service]]) -> list[ResolvedRoute[Service]]:

@@ -125,10 +125,10 @@ class VirtualHostBuilder:
         service = _target_service(domain, app_resources.services) if app_resources else None
         if app_resources is None or service is None:
             return None
-        bind = ListenerAddress(service.app, service.address, service.port, service.subnet, (service,))
+        bind = ListenerAddress(service, service.address, service.port)
         configuration: Any = app_resources.resources[ROUTES_TYPE][bind.name]
         copy = VirtualHost()
-        copy.CopyFrom(next(h for h in configuration.virtual_hosts if h.name == f"{service.app}/{service.component}"))
+        copy.CopyFrom(configuration.virtual_hosts[0])
         for action in (route.route for route in copy.routes):
             for target in (action, *action.request_mirror_policies):
                 if target.cluster:  # assigning an empty name would clear the weighted clusters
