@@ -15,6 +15,7 @@ from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
+from iarnet.models.listen_address import join_host_port
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
 from iarnet.observability.tracing import get_trace_id
@@ -97,12 +98,14 @@ class DeploymentRecordActivities:
         await self._add_event(
             deployment, f"change.{finish.status}", f"deployment {deployment.id} {finish.status}{detail}"
         )
+        published = self._published_urls(running, await self._store.traffic.list_services(deployment.app))
         return ChangeResult(
             app=deployment.app,
             deployment_id=deployment.id,
             revision=finish.progress.revision,
             status=finish.status,
-            addresses=self._addresses(running, await self._store.traffic.list_services(deployment.app)),
+            addresses={component: url for component, (url, _) in published.items()},
+            on_all_interfaces=tuple(url for url, host_ip in published.values() if host_ip is None),
             duration_s=finish.duration_s,
             notes=(*finish.notes, *await self._bind_error_notes(deployment.app)),
         )
@@ -157,17 +160,19 @@ class DeploymentRecordActivities:
             before = last.settings if last else AppOverrides()
             await apps.set_overrides(app.name, revert_overrides(app.settings, before, finish.reverted_overrides))
 
-    def _addresses(self, running: list[Instance], services: list[Service]) -> dict[str, str]:
-        """Return each component's URL, whether published by its instances or by the gateway."""
-        direct = [(i.component, "http", port.host_port) for i in running for port in i.ports]
+    def _published_urls(self, running: list[Instance], services: list[Service]) -> dict[str, tuple[str, str | None]]:
+        """Return each component's URL and `host_ip`, whether published by its instances or by the gateway."""
+        direct = [(i.component, "http", port.host_ip, port.host_port) for i in running for port in i.ports]
         components = {i.component for i in running}
         served = [
-            (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_port)
+            (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_ip, s.host_port)
             for s in services
             if s.component in components
         ]
         return {
-            component: f"{scheme}://{self._host}:{port}" for component, scheme, port in (*direct, *served) if port
+            component: (f"{scheme}://{join_host_port(host_ip or self._host, port)}", host_ip)
+            for component, scheme, host_ip, port in (*direct, *served)
+            if port
         }
 
     async def _add_event(self, deployment: Deployment, kind: str, message: str) -> None:

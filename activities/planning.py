@@ -56,6 +56,7 @@ from iarnet.planning.plan_notes import (
     unremovable_instance_notes,
 )
 from iarnet.planning.public_urls import https_urls_by_port
+from iarnet.planning.publish_policy import data_exposure_warnings
 from iarnet.planning.resource_demands import (
     deployment_leases,
     placement_demand,
@@ -308,7 +309,8 @@ class PlanningActivities:
         domains = await self._store.domains.list(prepare.request.app)
         public_urls = partial(https_urls_by_port, domains=domains, https_port=self._https_port)
         for provider_id in sorted({a.provider_id for a in placement.assignments}):
-            components = [c for c in target.revision.components if placement.get_provider_id(c.name) == provider_id]
+            placed = [c for c in target.revision.components if placement.get_provider_id(c.name) == provider_id]
+            components = [self._ports.policy.resolve_addresses(component) for component in placed]
             host_ports, port_notes = await self._ports.allocate(
                 prepare.request.app,
                 components,
@@ -330,7 +332,7 @@ class PlanningActivities:
             port_diffs[provider_id], gateway_notes = snapshot.diff_gateway_ports(
                 provider_id, proxied, host_ports, scope, foreign_ports
             )
-            notes += [*port_notes, *gateway_notes]
+            notes += [*port_notes, *data_exposure_warnings(components, host_ports), *gateway_notes]
             address_indexes = {port.component: port.address_index for port in port_diffs[provider_id].after}
             for component in components:
                 build = target.builds.get(component.name)

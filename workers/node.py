@@ -44,6 +44,7 @@ from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.observability import logging
+from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
 from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_docker_sockets
 from iarnet.runtime import fault_injection
@@ -358,7 +359,10 @@ def _create_activities(
     revisions = RevisionResolver(
         store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now, analyzer
     )
-    ports = HostPortAllocator(store.ledger, settings.docker.port_range)
+    docker = settings.docker
+    allowed_ports = docker.port_range if docker.publish_ports else None
+    policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
+    ports = HostPortAllocator(store.ledger, docker.port_range, policy)
     https_port = settings.gateway.https_port
     planning_activities = PlanningActivities(
         store, providers, ports, revisions, adapters.owner, node, utc_now, https_port

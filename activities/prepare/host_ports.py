@@ -5,7 +5,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component
 from iarnet.models.lease import HostPort
+from iarnet.models.plan import WARNING_PREFIX
 from iarnet.planning.desired_state import published_ports
+from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
@@ -14,9 +16,10 @@ from iarnet.store.base import ResourceLedger
 class HostPortAllocator:
     """Allocates host ports for published ports. `pool` is the range used when no specific port is requested."""
 
-    def __init__(self, ledger: ResourceLedger, pool: range) -> None:
+    def __init__(self, ledger: ResourceLedger, pool: range, policy: PublishPolicy | None = None) -> None:
         self._ledger = ledger
         self._pool = pool
+        self.policy = policy or PublishPolicy()
 
     async def allocate(
         self,
@@ -35,7 +38,8 @@ class HostPortAllocator:
             untouched: The application's components that the change does not affect.
 
         Returns:
-            The host port for each ledger key, and a note for each preferred port that was not used.
+            The host port for each ledger key, and a note for each requested port that was not used or is outside the
+            operator's range.
 
         Raises:
             PortTaken: A required port is in use, or the pool is exhausted.
@@ -52,7 +56,9 @@ class HostPortAllocator:
                 fault_injection.crash_if_fault_armed("port.claimed")
                 claims[port, transport] = (app, key)
                 chosen[key] = port
-                if publish == "prefer" and wanted and port != wanted:
+                if wanted and not self.policy.allows(wanted):
+                    notes.append(_range_warning(component.name, wanted, port, self._pool))
+                elif publish == "prefer" and wanted and port != wanted:
                     host_port = (wanted, transport)
                     free = host_port not in claims and await provider.is_host_port_free(*host_port)
                     notes.append(_fallback_note(component.name, wanted, port, free=free))
@@ -107,7 +113,7 @@ class HostPortAllocator:
                 app, key, wanted, (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
             )
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
-        for port in _candidates(wanted, current, self._pool):
+        for port in filter(self.policy.allows, _candidates(wanted, current, self._pool)):
             if await try_claim(port):
                 return port
         raise PortTaken(
@@ -115,6 +121,16 @@ class HostPortAllocator:
             where=key,
             hint="Widen docker.publish_ports, or stop another application.",
         )
+
+
+def _range_warning(name: str, wanted: int, port: int, allowed: range) -> str:
+    outcome = (
+        "published there because it was set explicitly"
+        if port == wanted
+        else f"published on {port} instead; use --set {name}.publish={wanted} to override"
+    )
+    limits = f"{allowed.start}-{allowed.stop - 1}"
+    return f"{WARNING_PREFIX}{name}: port {wanted} is outside docker.publish_ports ({limits}); {outcome}"
 
 
 def _fallback_note(name: str, wanted: int, port: int, *, free: bool) -> str:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from pydantic import Field
 
@@ -16,6 +16,7 @@ from iarnet.models.component import Component, ComponentKind, Port
 from iarnet.models.deployment import ComponentProgress, Deployment
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
+from iarnet.models.listen_address import join_host_port
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
@@ -31,7 +32,8 @@ class ComponentView(Value):
     """Status of a component.
 
     `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
-    `traffic` is null if the gateway has proxied no traffic to it.
+    `on_all_interfaces` lists the `addresses` that are not limited to one address of the host. `traffic` is null if
+    the gateway has proxied no traffic to it.
     """
 
     name: str
@@ -46,6 +48,7 @@ class ComponentView(Value):
     image: str = ""
     resources: Resources
     addresses: tuple[str, ...] = ()
+    on_all_interfaces: tuple[str, ...] = ()
     instances: tuple[Instance, ...] = ()
     traffic: RecentTraffic | None = None
 
@@ -205,6 +208,8 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
     own = tuple(i for i in records.instances if i.component == component.name)
     progress = _progress(records.deployment, component.name)
     revision = records.revision
+    published = [a for i in own for a in _direct_addresses(i, component, records.hosts)]
+    published += _gateway_addresses(records, own)
     return ComponentView(
         **component.model_dump(include={"name", "kind", "language", "framework", "replicas"}),
         state=_state(records.app, component, own, progress),
@@ -213,8 +218,8 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
         provider_id=own[0].provider_id if own else "",
         image=(revision.images.get(component.name) if revision else None) or component.image or "",
         resources=component.resources,
-        addresses=tuple(a for i in own for a in _direct_addresses(i, component, records.hosts))
-        + _gateway_addresses(records, own),
+        addresses=tuple(each.url for each in published),
+        on_all_interfaces=tuple(each.url for each in published if each.on_all_interfaces),
         instances=own,
     )
 
@@ -243,29 +248,34 @@ def _state(
     return "degraded" if running else "failed"
 
 
-def _direct_addresses(instance: Instance, component: Component, hosts: dict[str, str]) -> list[str]:
+class _PublishedUrl(NamedTuple):
+    url: str
+    on_all_interfaces: bool
+
+
+def _direct_addresses(instance: Instance, component: Component, hosts: dict[str, str]) -> list[_PublishedUrl]:
     """Return the URLs of ports that the instance publishes without the gateway."""
-    if instance.state != "running":
-        return []
-    published = [(p.host_port, _protocol(component.ports, p.port)) for p in instance.ports if p.host_port]
-    return [_format_url(hosts, instance.provider_id, port, protocol) for port, protocol in published]
+    return [
+        _build_url(hosts.get(instance.provider_id), p.host_ip, p.host_port, _protocol(component.ports, p.port))
+        for p in instance.ports
+        if p.host_port and instance.state == "running"
+    ]
 
 
-def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> tuple[str, ...]:
+def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> list[_PublishedUrl]:
     """Return the URLs that the gateway publishes for running instances."""
     running = {(i.component, i.provider_id) for i in own if i.state == "running"}
-    return tuple(
-        _format_url(records.hosts, s.provider_id, s.host_port, s.protocol)
+    return [
+        _build_url(records.hosts.get(s.provider_id), s.host_ip, s.host_port, s.protocol)
         for s in records.services
         if s.host_port and (s.component, s.provider_id) in running
-    )
+    ]
 
 
 def _protocol(ports: tuple[Port, ...], number: int) -> str:
     return next((p.protocol for p in ports if p.port == number), "tcp")
 
 
-def _format_url(hosts: dict[str, str], provider_id: str, port: int, protocol: str) -> str:
-    host = hosts.get(provider_id, "localhost") or "localhost"
-    host = f"[{host}]" if ":" in host else host
-    return f"{'ws' if protocol == 'websocket' else protocol}://{host}:{port}"
+def _build_url(provider_host: str | None, host_ip: str | None, port: int, protocol: str) -> _PublishedUrl:
+    address = join_host_port(host_ip or provider_host or "localhost", port)
+    return _PublishedUrl(f"{'ws' if protocol == 'websocket' else protocol}://{address}", host_ip is None)

@@ -8,6 +8,7 @@ from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, OutlierDetection
+from iarnet.models.listen_address import join_host_port
 from iarnet.models.traffic import (
     CircuitBreakerStatus,
     Endpoint,
@@ -179,15 +180,11 @@ def _derived_route_view(
 
 
 def _service_addresses(service: Service, hosts: Mapping[str, str]) -> dict[str, object]:
-    host = hosts.get(service.provider_id) or "localhost"
+    host = service.host_ip or hosts.get(service.provider_id) or "localhost"
     return {
         "protocol": service.protocol,
         "provider_id": service.provider_id,
         "inside": f"{service.component}:{service.port}",
-        "listens": _join_host_port(service.address, service.port),
-        "published": _join_host_port(host, service.host_port) if service.host_port else "",
+        "listens": join_host_port(service.address, service.port),
+        "published": join_host_port(host, service.host_port) if service.host_port else "",
     }
-
-
-def _join_host_port(host: str, port: int) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

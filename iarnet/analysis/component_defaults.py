@@ -173,7 +173,7 @@ def _publish_ports(app: AppDraft) -> None:
     """Choose the ports to publish.
 
     Declared ports come first. Without any, publish the web components that nothing depends on, or else such APIs.
-    Components that browsers call are always published.
+    So are components that browsers call. A component that is declared private is never published.
     """
     for draft in app.drafts:
         _apply_declared_publish(draft)
@@ -181,13 +181,17 @@ def _publish_ports(app: AppDraft) -> None:
     outside_scope = [d for d in servers if app.declared_dir and not f"{d.root}/".startswith(f"{app.declared_dir}/")]
     if outside_scope or not any(port.publish != "no" for d in servers for port in d.facts["ports"]):
         for draft in _entry_points(app, [d for d in outside_scope or servers if d.facts.get("publish") != "no"]):
-            host_port = draft.facts["ports"][0].host_port  # set if the port was bound to localhost only
-            _set_publish(draft, "prefer" if host_port else "auto", host_port)
-    built_from_source = [draft for draft in servers if draft.root is not None]
-    if not any(port.publish != "no" for draft in built_from_source for port in draft.facts["ports"]):
-        for draft in _localhost_entry_points(app, built_from_source):
-            _set_publish(draft, "prefer", draft.facts["ports"][0].host_port)
-    for draft in servers:
+            if draft.facts["ports"][0].publish != "no":
+                continue
+            if not _is_private(draft):
+                _set_publish(draft, "auto", None)
+            else:
+                message = (
+                    f"{draft.name} only exposes its ports to other components, so it is not published. "
+                    f"Add `ports`, or use --set {draft.name}.publish=true."
+                )
+                draft.warn("not-published", message)
+    for draft in (draft for draft in servers if not _is_private(draft)):
         first_port: Port = draft.facts["ports"][0]
         if draft.facts.get("publish_on_same_port") and first_port.publish in ("no", "auto"):
             _set_publish(draft, "prefer", first_port.port)
@@ -195,13 +199,9 @@ def _publish_ports(app: AppDraft) -> None:
             _set_publish(draft, "auto", None)
 
 
-def _localhost_entry_points(app: AppDraft, servers: list[ComponentDraft]) -> list[ComponentDraft]:
-    """Return the components with a localhost-only host port that nothing depends on.
-
-    A third-party tool with a public port does not count as the application's entry point.
-    """
-    needed = {edge.to for edge in app.edges}
-    return [draft for draft in servers if draft.facts["ports"][0].host_port and draft.name not in needed]
+def _is_private(draft: ComponentDraft) -> bool:
+    """Return whether a declaration limits the component to its application's network."""
+    return bool(draft.facts.get("publish", "no" if draft.facts.get("expose_only") else None) == "no")
 
 
 def _entry_points(app: AppDraft, servers: list[ComponentDraft]) -> list[ComponentDraft]:
@@ -215,7 +215,11 @@ def _entry_points(app: AppDraft, servers: list[ComponentDraft]) -> list[Componen
 
 def _apply_declared_publish(draft: ComponentDraft) -> None:
     mode = draft.facts.get("publish")
-    if mode in (None, "no") or not draft.facts.get("ports"):
+    if mode is None or not draft.facts.get("ports"):
+        return
+    if mode == "no":
+        private = {"publish": "no", "host_port": None}
+        draft.facts["ports"] = tuple(port.model_copy(update=private) for port in draft.facts["ports"])
         return
     _set_publish(draft, "auto" if mode == "auto" else "exact", mode if isinstance(mode, int) else None)
 

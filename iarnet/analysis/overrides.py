@@ -31,6 +31,7 @@ from iarnet.models.component import (
     Port,
 )
 from iarnet.models.container import ContainerOptions
+from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_variable_key, parse_variable_key
 
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
@@ -211,8 +212,13 @@ def _override_publish(component: Component, value: str) -> dict[str, Any]:
     if not component.ports:
         raise ValueError(f"{component.name} has no port. Set {component.name}.port first.")
     mode = {"true": "auto", "auto": "auto", "yes": "auto", "false": "no", "no": "no"}.get(value.strip().lower())
-    host = None if mode else _parse_integer(value)
+    if mode == "no":
+        return {"ports": tuple(p.model_copy(update={"publish": "no", "host_port": None}) for p in component.ports)}
+    address, _, number = value.strip().rpartition(":")
+    host = None if mode else _parse_integer(number)
     first = component.ports[0].model_dump() | {"publish": mode or "exact", "host_port": host}
+    if address:
+        first["host_ip"] = parse_host_ip(address)
     return {"ports": (Port.model_validate(first), *component.ports[1:])}
 
 

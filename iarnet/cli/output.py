@@ -60,6 +60,10 @@ class ConsoleOutput:
         """Print text to stdout."""
         self.out.print(Text(replace_control_characters(text), style=style))
 
+    def print_plan_note(self, note: str) -> None:
+        """Print a note of a plan or a change. A warning already carries its label."""
+        self.print_text(note if note.startswith("warning: ") else f"note: {note}", style="yellow")
+
     def print_note(self, text: str, style: str = "") -> None:
         """Print a message to stderr."""
         self.err.print(Text(replace_control_characters(text), style=style))

@@ -79,7 +79,7 @@ def _validate_network_pool(text: str) -> str:
 
 def _validate_port_range(text: str) -> str:
     match = re.fullmatch(r"(\d{1,5})-(\d{1,5})", text, re.ASCII)
-    if not match or not 1 <= int(match[1]) <= int(match[2]) <= 65535:
+    if text and not (match and 1 <= int(match[1]) <= int(match[2]) <= 65535):
         raise ValueError("must be a range such as 20000-29999")
     return text
 
@@ -255,13 +255,15 @@ class DockerSettings(Value):
         default="0.0.0.0", description="host address that published ports bind to"
     )
     publish_ports: Annotated[str, AfterValidator(_validate_port_range)] = Field(
-        default="20000-29999", description="range from which host ports are allocated"
+        default="",
+        description="allowed host ports, such as `21000-21999`; empty allows any requested port and allocates from "
+        "20000-29999",
     )
 
     @property
     def port_range(self) -> range:
-        """The host ports in `publish_ports`."""
-        first, last = map(int, self.publish_ports.split("-"))
+        """The range from which host ports are allocated."""
+        first, last = map(int, (self.publish_ports or "20000-29999").split("-"))
         return range(first, last + 1)
 
 

@@ -6,6 +6,7 @@ from pydantic import Field, StringConstraints
 
 from iarnet.models.base import ComponentName, Value
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
+from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import MIB, Resources
 
 ComponentKind = Literal["web", "api", "worker", "database", "cache", "queue", "job", "static"]
@@ -38,13 +39,15 @@ class Port(Value):
     """A port that a component listens on.
 
     `publish` exposes it outside the app's network. `auto` allocates a free host port and keeps it. `prefer` uses
-    `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails.
+    `host_port` if it is free and another port otherwise. `exact` uses `host_port` or fails. `host_ip` limits a
+    published port to one address of the host.
     """
 
     port: int = Field(ge=1, le=65535)
     protocol: Literal["http", "grpc", "websocket", "tcp", "udp"] = "http"
     publish: Literal["no", "auto", "prefer", "exact"] = "no"
     host_port: int | None = Field(default=None, ge=1, le=65535)
+    host_ip: HostIp = None
 
     @property
     def transport(self) -> Literal["tcp", "udp"]:

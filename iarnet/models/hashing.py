@@ -31,7 +31,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         *("type", "path", "service", "port", "command"),
         *("interval_s", "timeout_s", "start_period_s", "retries"),
     ),
-    "PortBinding": ("port", "protocol", "host_port"),
+    "PortBinding": ("port", "protocol", "host_port", "host_ip"),
     "Resources": ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"),
     "Ulimit": ("soft", "hard"),
     "Volume": ("name", "path", "read_only", "owner_component"),

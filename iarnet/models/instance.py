@@ -8,16 +8,18 @@ from iarnet.models.base import AppName, ComponentName, Timestamp, Value
 from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
+from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import Resources
 from iarnet.models.volume import parse_image_volume_key
 
 
 class PortBinding(Value):
-    """A container port. `host_port` is set if it is published on the provider's host."""
+    """A container port. `host_port` is set if it is published, and `host_ip` if only on one address."""
 
     port: int = Field(ge=1, le=65535)
     protocol: Literal["tcp", "udp"] = "tcp"
     host_port: int | None = Field(default=None, ge=1, le=65535)
+    host_ip: HostIp = None
 
 
 class InstanceSpec(Value):

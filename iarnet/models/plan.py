@@ -9,6 +9,9 @@ from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement
 from iarnet.models.traffic import ServedPort
 
+WARNING_PREFIX = "warning: "
+"""Starts a note that reports a risk."""
+
 ChangeCause = Literal[
     "deploy", "heal", "scale", "migrate", "rollback", "retry", "recover", "stop", "start", "delete", "configure"
 ]

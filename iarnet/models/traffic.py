@@ -6,6 +6,7 @@ from pydantic import Field, StringConstraints
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
+from iarnet.models.listen_address import HostIp
 
 PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
 HTTP_PROTOCOLS: tuple[PortProtocol, ...] = ("http", "grpc", "websocket")
@@ -29,15 +30,16 @@ class AppNetwork(Value):
 class ServedPort(Value):
     """A component port that is reached through the gateway.
 
-    `host_port` publishes it on the provider's host. `address_index` selects the component's own service address in
-    the app's network. `health` is the gateway's active health check, if any. `limits` and `ejection` come from the
-    component.
+    `host_port` publishes it on the provider's host, at `host_ip` if that is set. `address_index` selects the
+    component's own service address in the app's network. `health` is the gateway's active health check, if any.
+    `limits` and `ejection` come from the component.
     """
 
     component: ComponentName
     port: int = Field(ge=1, le=65535)
     protocol: PortProtocol = "http"
     host_port: int | None = Field(default=None, ge=1, le=65535)
+    host_ip: HostIp = None
     address_index: int = Field(default=0, ge=0)
     health: HealthCheck | None = None
     limits: CircuitBreakerLimits | None = None

@@ -106,13 +106,18 @@ class ChangeRequest(WorkflowRequest):
 
 
 class ChangeResult(Value):
-    """Result of a deployment, stop or deletion. `addresses` holds the published addresses of the components."""
+    """Result of a deployment, stop or deletion.
+
+    `addresses` holds the published URL of each component, and `on_all_interfaces` those that are not limited to one
+    address of the host.
+    """
 
     app: AppName
     deployment_id: str
     revision: int
     status: DeploymentStatus
     addresses: dict[str, str] = {}
+    on_all_interfaces: tuple[str, ...] = ()
     duration_s: float = 0.0
     notes: tuple[str, ...] = ()
 

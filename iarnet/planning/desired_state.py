@@ -212,7 +212,8 @@ def _bindings(component: Component, host_ports: Mapping[str, int]) -> tuple[Port
     bindings = []
     for port in component.ports:
         host_port = host_ports.get(port_ledger_key(component.name, port.port, port.transport))
-        bindings.append(PortBinding(port=port.port, protocol=port.transport, host_port=host_port))
+        host_ip = port.host_ip if host_port else None
+        bindings.append(PortBinding(port=port.port, protocol=port.transport, host_port=host_port, host_ip=host_ip))
     return tuple(bindings)
 
 

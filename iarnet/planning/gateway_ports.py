@@ -198,6 +198,7 @@ def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, i
         port=port.port,
         protocol=port.protocol,
         host_port=host_ports.get(port_ledger_key(component.name, port.port, port.transport)),
+        host_ip=port.host_ip,
         health=_health_check_for(component, port),
         limits=component.limits,
         ejection=component.ejection,

@@ -86,16 +86,18 @@ class Component(_message.Message):
         overlay: _containers.RepeatedCompositeFieldContainer[_struct_pb2.ListValue]
         def __init__(self, context: _Optional[str] = ..., dockerfile: _Optional[str] = ..., dockerfile_inline: _Optional[str] = ..., target: _Optional[str] = ..., args: _Optional[_Mapping[str, str]] = ..., overlay: _Optional[_Iterable[_Union[_struct_pb2.ListValue, _Mapping]]] = ...) -> None: ...
     class Port(_message.Message):
-        __slots__ = ("port", "protocol", "publish", "host_port")
+        __slots__ = ("port", "protocol", "publish", "host_port", "host_ip")
         PORT_FIELD_NUMBER: _ClassVar[int]
         PROTOCOL_FIELD_NUMBER: _ClassVar[int]
         PUBLISH_FIELD_NUMBER: _ClassVar[int]
         HOST_PORT_FIELD_NUMBER: _ClassVar[int]
+        HOST_IP_FIELD_NUMBER: _ClassVar[int]
         port: int
         protocol: str
         publish: str
         host_port: int
-        def __init__(self, port: _Optional[int] = ..., protocol: _Optional[str] = ..., publish: _Optional[str] = ..., host_port: _Optional[int] = ...) -> None: ...
+        host_ip: str
+        def __init__(self, port: _Optional[int] = ..., protocol: _Optional[str] = ..., publish: _Optional[str] = ..., host_port: _Optional[int] = ..., host_ip: _Optional[str] = ...) -> None: ...
     class Variable(_message.Message):
         __slots__ = ("name", "value", "secret", "required")
         NAME_FIELD_NUMBER: _ClassVar[int]

@@ -119,13 +119,13 @@ def test_host_port_is_taken(running: NodeProcess, repositories: Path) -> None:
     assert find_leaks(running, "port-too") == []
 
 
-def test_busy_preferred_port_falls_back_with_a_note(running: NodeProcess, repositories: Path) -> None:
+def test_preferred_port_outside_the_range_falls_back_with_a_note(running: NodeProcess, repositories: Path) -> None:
     with closing(held_port()) as listener:
         port = listener.getsockname()[1]
         served = f'services:\n  web:\n    image: {IMAGE}\n    command: {SERVE}\n    ports: ["{port}:8080"]\n'
         source = repository(repositories / "prefer", **{"compose.yaml": served})
         result = running.ok("--json", "deploy", source.url, "--name", "prefer").json["result"]
-        assert any(f"port {port} is in use" in note for note in result["notes"]), result
+        assert any(f"port {port} is outside docker.publish_ports" in note for note in result["notes"]), result
         assert httpx.get(running.address("prefer")).text == "ok\n"
 
 

@@ -96,7 +96,7 @@ def test_components_with_same_port_get_separate_addresses(
     running.ok("deploy", stranger.url, "--name", "stranger")
     for name, word in (("red", "one"), ("blue", "three")):
         assert call_from(engine, client_name, listens[name]) == word
-        assert call_from(engine, "iarnet-stranger-ask-r1-0", listens[name]) == "", "it is for its own app alone"
+        assert "Connection refused" in call_from(engine, "iarnet-stranger-ask-r1-0", listens[name])
 
     running.ok("delete", "clash", "--yes")
     assert list_engine_objects(running.docker_url, "clash") == []
@@ -150,20 +150,20 @@ def test_addresses_survive_a_pruned_network(
     running: NodeProcess, repositories: Path, engine: docker.APIClient
 ) -> None:
     """The recreated network has a new bridge, to which the route and the listeners must move."""
-    source = application(repositories / "pruned", tcp_server("red", "one", 5432), tcp_server("blue", "two", 5432))
-    running.ok("deploy", source.url, "--name", "pruned")
-    (before,) = engine.networks(filters={"label": "iarnet.app=pruned"})
+    source = application(repositories / "rebridged", tcp_server("red", "one", 5432), tcp_server("blue", "two", 5432))
+    running.ok("deploy", source.url, "--name", "rebridged")
+    (before,) = engine.networks(filters={"label": "iarnet.app=rebridged"})
     running.kill()
-    for container in engine.containers(filters={"label": "iarnet.app=pruned"}):
+    for container in engine.containers(filters={"label": "iarnet.app=rebridged"}):
         engine.remove_container(container, force=True)
-    prune_networks(engine, "pruned")
+    prune_networks(engine, "rebridged")
     running.up()
-    until(lambda: len(engine.containers(filters={"label": "iarnet.app=pruned"})) == 2, "both are recreated")
-    (after,) = engine.networks(filters={"label": "iarnet.app=pruned"})
+    until(lambda: len(engine.containers(filters={"label": "iarnet.app=rebridged"})) == 2, "both are recreated")
+    (after,) = engine.networks(filters={"label": "iarnet.app=rebridged"})
     assert after["Id"] != before["Id"]
     for name, word in (("red", "one"), ("blue", "two")):
-        until(partial(responds_with, engine, "iarnet-pruned-red-r1-0", f"{name}:5432", word), f"{name} answers")
-    until(lambda: running.cli("delete", "pruned", "--yes").code == 0, "it is deleted")
+        until(partial(responds_with, engine, "iarnet-rebridged-red-r1-0", f"{name}:5432", word), f"{name} answers")
+    until(lambda: running.cli("delete", "rebridged", "--yes").code == 0, "it is deleted")
 
 
 FORGE = """

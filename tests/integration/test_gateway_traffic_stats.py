@@ -280,16 +280,16 @@ async def test_sampling_is_consistent_per_request_id(harness: GatewayHarness, ad
     assert 5 < len(counts) < 25
 
 
-async def test_logs_component_name_on_shared_port(harness: GatewayHarness, admin: EnvoyAdminClient) -> None:
+async def test_logs_the_component_of_each_address(harness: GatewayHarness, admin: EnvoyAdminClient) -> None:
     await access_log.set_access_log_sample_rate(admin, 1.0)
-    await harness.serve(harness.service(), harness.service("web"))
-    reader, writer = await asyncio.open_connection("127.0.0.1", harness.port)
-    for name in ("api", "web"):
-        writer.write(b"GET / HTTP/1.1\r\nhost: %s\r\n\r\n" % name.encode())
+    await harness.serve(harness.service(), harness.service("web", address="127.0.0.3"))
+    for address in ("127.0.0.1", "127.0.0.3"):
+        reader, writer = await asyncio.open_connection(address, harness.port)
+        writer.write(b"GET / HTTP/1.1\r\nhost: other\r\n\r\n")
         assert b" 503 " in await reader.readuntil(b"\r\n\r\n")
-    writer.close()
+        writer.close()
     lines = await wait_for_access_log(harness, lambda result: len(result) > 1)
-    assert [line["component"] for line in lines] == ["api", "web"]
+    assert sorted(line["component"] for line in lines) == ["api", "web"]
 
 
 async def test_rotation_loses_no_lines(

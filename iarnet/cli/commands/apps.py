@@ -21,6 +21,7 @@ from iarnet.cli.arguments import (
 from iarnet.cli.output import colorize_status, prefix_with_component_name, replace_control_characters
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
+from iarnet.cli.published_addresses import format_published_address
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.cli.variables import (
@@ -147,7 +148,7 @@ def show_status(
             colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
             _format_replicas(c),
             c["provider_id"],
-            ", ".join(c["addresses"]),
+            ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
             *(format_traffic(c) if show_traffic else ()),
             c["detail"],
         )
@@ -237,7 +238,7 @@ def show_plan(
     if not found["operations"]:
         session.output.print_text("No changes. The application is up to date.")
     for note in found["notes"]:
-        session.output.print_text(f"note: {note}", style="yellow")
+        session.output.print_plan_note(note)
     for effect in found["irreversible_effects"]:
         session.output.print_text(f"irreversible: a rollback would leave {effect['description']}", style="yellow")
     return None

@@ -27,6 +27,7 @@ from iarnet.cli.arguments import (
 from iarnet.cli.commands.apps import start_import
 from iarnet.cli.overrides import parse_overrides
 from iarnet.cli.progress import follow_run, format_commit
+from iarnet.cli.published_addresses import format_published_address
 from iarnet.cli.session import CliSession, get_session
 from iarnet.cli.uncommitted_warning import warn_about_uncommitted_changes
 from iarnet.cli.variables import (
@@ -241,9 +242,9 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
     commit = f" (commit {short})" if (short := format_commit(outcome.progress)) else ""
     session.output.print_text(f"{app}: {verb} {outcome.progress['status']}{duration}{commit}", style="green")
     for component, address in result.get("addresses", {}).items():
-        session.output.print_text(f"  {component}  {address}")
+        session.output.print_text(f"  {component}  {format_published_address(address, result['on_all_interfaces'])}")
     for note in result.get("notes", ()):
-        session.output.print_text(f"note: {note}", style="yellow")
+        session.output.print_plan_note(note)
     return None
 
 

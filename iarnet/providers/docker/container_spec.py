@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
+from iarnet.models.listen_address import select_listen_address
 from iarnet.models.volume import build_image_volume_key, build_volume_key
 from iarnet.providers.docker.names import DockerNames, bridge_name
 
@@ -179,7 +180,9 @@ def _host_config(
     return {
         **_network_options(spec, names, addresses),
         "PortBindings": {
-            _port_key(p): [{"HostIp": publish_address, "HostPort": str(p.host_port)}]
+            _port_key(p): [
+                {"HostIp": select_listen_address(p.host_ip, publish_address), "HostPort": str(p.host_port)}
+            ]
             for p in spec.ports
             if p.host_port
         },
@@ -306,8 +309,8 @@ def _ports(listed: str, bindings: dict[str, list[dict[str, str]] | None]) -> tup
 
 def _port(key: str, bindings: list[dict[str, str]]) -> PortBinding:
     port, protocol = key.split("/")
-    host_port = int(bindings[0]["HostPort"]) if bindings else None
-    return PortBinding.model_validate({"port": int(port), "protocol": protocol, "host_port": host_port})
+    published = {"host_port": int(bindings[0]["HostPort"]), "host_ip": bindings[0]["HostIp"]} if bindings else {}
+    return PortBinding.model_validate({"port": int(port), "protocol": protocol, **published})
 
 
 def _port_key(port: PortBinding) -> str:

@@ -32,7 +32,7 @@ API = Component(
     entrypoint=(),
     command=("serve", ""),
     start_command="serve",
-    ports=(Port(port=80, publish="prefer", host_port=8080), Port(port=53, protocol="udp")),
+    ports=(Port(port=80, publish="prefer", host_port=8080, host_ip="127.0.0.1"), Port(port=53, protocol="udp")),
     env=(
         EnvVar(name="EMPTY", value=""),
         EnvVar(name="KEY", value="x{secret}", secret="k"),

@@ -147,7 +147,7 @@ SERVICE_FIELD_SUPPORT: Mapping[str, ComposeFieldSupport] = {
     ),
     "ports.host_ip": ComposeFieldSupport(
         "supported",
-        "ports are published on `docker.publish_address`; a loopback port is published only if no other port is",
+        "the port listens only on this address",
     ),
     "ports.mode": ComposeFieldSupport("built-in", "the gateway balances a published port across all replicas"),
     "ports.name": ComposeFieldSupport("no-effect", "IARNet does not name ports"),

@@ -294,6 +294,8 @@ class _ProjectTranslator:
         for key, target, read in _FIELDS:
             if key in spec:
                 self._set_fact(declared, target, spec[key], read(spec[key]))
+        if (ports := declared.facts.get("ports")) and all(port.publish == "no" for port in ports):
+            declared.facts["expose_only"] = True
         if "build" in spec:
             self._add_build(declared, spec)
         elif "ports" not in declared.facts and (
@@ -489,17 +491,6 @@ class _ProjectTranslator:
             )
         if capabilities := service_fields.effective_linux_capabilities(spec):
             self._set_fact(declared, "capabilities", spec["cap_add"], capabilities)
-        for node, loopback in service_fields.find_host_ip_bindings(spec["ports"]) if "ports" in spec else ():
-            subject = f"{declared.name}.ports: {node.raw or 'host_ip'}"
-            if loopback:
-                message = f"{subject} is bound to loopback, so it is published only if no other port is."
-                self._warn("not-published", message, node, "info")
-            else:
-                message = (
-                    f"{subject} requests a specific host address, but ports are published on "
-                    f"docker.publish_address. Use --set {declared.name}.publish=no to keep it private."
-                )
-                self._warn("published-wider", message, node)
 
     def _add_edges(self, name: str, service: YamlNode) -> None:
         spec = service.mapping(name)

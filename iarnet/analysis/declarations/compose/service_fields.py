@@ -5,7 +5,7 @@ They raise `InvalidComponent` with the file and line of an invalid value.
 
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
@@ -18,6 +18,7 @@ from iarnet.analysis.declarations.quantities import (
 )
 from iarnet.analysis.declarations.yaml_tree import YamlNode
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, BuildSpec, HealthCheck, Port
+from iarnet.models.listen_address import parse_host_ip
 from iarnet.models.resources import Resources
 
 _MAX_PORT_RANGE = 100
@@ -132,10 +133,10 @@ def parse_command(node: YamlNode, label: str) -> tuple[str, ...] | None:
 
 
 def parse_ports(node: YamlNode) -> tuple[Port, ...]:
-    """Parse `ports` and drop duplicates. Ports bound to a loopback address are not published."""
+    """Parse `ports` and drop duplicates."""
     found: dict[tuple[int, bool], Port] = {}
     for item in node.items("ports"):
-        overrides = {"publish": "no"} if _is_loopback(_host_ip(item)) else {}
+        overrides = {"host_ip": _host_ip(item)}
         for port in _long_port(item) if isinstance(item.value, dict) else _short_ports(item):
             found.setdefault((port.port, port.protocol == "udp"), port.model_copy(update=overrides))
     return tuple(found.values())
@@ -337,20 +338,15 @@ def _short_ports(item: YamlNode) -> list[Port]:
     ]
 
 
-def find_host_ip_bindings(node: YamlNode) -> Iterator[tuple[YamlNode, bool]]:
-    """Yield the `ports` entries that bind a specific host address, and whether that address is loopback."""
-    for item in node.items("ports"):
-        if (host_ip := _host_ip(item)) and host_ip not in ("0.0.0.0", "::"):
-            yield item, _is_loopback(host_ip)
-
-
-def _host_ip(item: YamlNode) -> str:
-    spec = item.value.get("host_ip") if isinstance(item.value, dict) else None
-    return spec.raw if spec else item.raw.rpartition(":")[0].rpartition(":")[0].strip("[]")
-
-
-def _is_loopback(address: str) -> bool:
-    return address.startswith("127.") or address in ("::1", "localhost")
+def _host_ip(item: YamlNode) -> str | None:
+    if isinstance(item.value, dict):
+        text = item.value["host_ip"].text("host_ip") if "host_ip" in item.value else ""
+    else:
+        text = item.text("ports").strip().rpartition(":")[0].rpartition(":")[0]
+    try:
+        return parse_host_ip(text)
+    except ValueError:
+        raise item.error(f"{text[:60]!r} is not an IP address.", 'Use a form such as "127.0.0.1:8080:80".') from None
 
 
 def _long_port(item: YamlNode) -> list[Port]:

@@ -40,6 +40,7 @@ from iarnet.gateway.envoy.config.filter_chain_matcher import (
 )
 from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
 from iarnet.gateway.envoy.config.typed_config import build_envoy_extension_config, pack_protobuf_any
+from iarnet.models.listen_address import select_listen_address
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 
 PROTOCOL_DETECTION_TIMEOUT_S = 2.0
@@ -144,7 +145,7 @@ class ListenerAddress:
 
 
 def listener_addresses(services: Iterable[Service], publish_address: str) -> list[ListenerAddress]:
-    """Return a listener address for each service, and another on `publish_address` for each host port.
+    """Return a listener address for each service, and another for each host port, within `publish_address`.
 
     Raises:
         ValueError: Two services share an address and port.
@@ -153,7 +154,8 @@ def listener_addresses(services: Iterable[Service], publish_address: str) -> lis
     for service in services:
         binds = [ListenerAddress(service, service.address, service.port)]
         if service.host_port is not None:
-            binds.append(ListenerAddress(service, publish_address, service.host_port, published=True))
+            address = select_listen_address(service.host_ip, publish_address)
+            binds.append(ListenerAddress(service, address, service.host_port, published=True))
         for bind in binds:
             if (other := found.setdefault(bind.name, bind)) is not bind:
                 names = f"{other.service.name}, {service.name}"

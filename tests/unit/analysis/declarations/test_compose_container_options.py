@@ -260,12 +260,13 @@ def test_cap_add_extends_default_capabilities() -> None:
     )
 
 
-def test_warns_about_ports_bound_to_a_host_address() -> None:
-    ports = "['127.0.0.1:1:1', '0.0.0.0:2:2', '192.0.2.1:3:3', '[::1]:4:4', '5']"
+def test_ports_keep_their_host_address() -> None:
+    ports = "['127.0.0.1:1:1', '0.0.0.0:2:2', '192.0.2.1:3:3', '[::1]:4:4', '5', {target: 6, host_ip: localhost}]"
     declaration = read_compose(f"services:\n  web:\n    image: x\n    ports: {ports}\n")
-    assert warning_codes(declaration) == [("not-published", 4), ("published-wider", 4), ("not-published", 4)]
-    published = [port.publish for port in declaration.components[0].facts["ports"]]
-    assert [mode != "no" for mode in published] == [False, True, True, False, True]
+    assert warning_codes(declaration) == []
+    found = declaration.components[0].facts["ports"]
+    assert [port.host_ip for port in found] == ["127.0.0.1", None, "192.0.2.1", "::1", None, "127.0.0.1"]
+    assert all(port.publish != "no" for port in found)
 
 
 def test_merges_override_file() -> None:

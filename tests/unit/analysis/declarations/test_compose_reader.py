@@ -77,7 +77,7 @@ def test_parses_all_port_syntaxes() -> None:
     assert facts["ports"] == (
         Port(port=80, publish="prefer", host_port=8080),
         Port(port=3000, publish="auto"),
-        Port(port=90, host_port=9000),
+        Port(port=90, publish="prefer", host_port=9000, host_ip="127.0.0.1"),
         Port(port=53, protocol="udp", publish="prefer", host_port=53),
         Port(port=70, publish="prefer", host_port=7000),
         Port(port=5555),
