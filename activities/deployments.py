@@ -8,7 +8,7 @@ from activities.node_selection import NodeSelector
 from activities.prepare.revisions import revert_overrides
 from iarnet.analysis_service.base import is_analysis_current
 from iarnet.analysis_service.cache import find_analysis
-from iarnet.errors import GatewayError, NotFound, VolumeUnavailable
+from iarnet.errors import ConfirmationRequired, GatewayError, NotFound, VolumeUnavailable
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
@@ -186,7 +186,8 @@ class DeploymentRecordActivities:
 def _app_status(finish: FinishChangeInput, running: list[Instance]) -> AppStatus:
     if finish.status == "succeeded":
         return "stopped" if finish.kind == "stop" else "running"
-    if finish.status == "failed":
+    is_unconfirmed = finish.failure is not None and finish.failure.code == ConfirmationRequired.__name__
+    if finish.status == "failed" and not is_unconfirmed:
         # The instances stay with their data, and the health watch heals the application when the provider is back.
         awaits_data = finish.failure is not None and finish.failure.code == VolumeUnavailable.__name__
         return "degraded" if awaits_data and running and finish.deployment.previous_revision else "failed"

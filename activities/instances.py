@@ -17,6 +17,7 @@ from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
+from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
@@ -89,10 +90,13 @@ class InstanceActivities:
             try:
                 await provider.ensure_image(spec.image, self._images)
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
-                    instance = await provider.deploy(spec)
+                    deployed = await provider.deploy(spec)
+                    instance = deployed.model_copy(update={"notes": ()})
                     await self._store.instances.record(instance)
                 fault_injection.crash_if_fault_armed("instance.recorded")
-                return await self._await_and_admit(op_input, provider, spec, instance)
+                await self._record_notes(deployed)
+                ready = await self._await_and_admit(op_input, provider, spec, instance)
+                return ready.model_copy(update={"notes": deployed.notes})
             except IarnetError as error:
                 await attach_failure_logs(error, provider, spec)
                 raise
@@ -151,6 +155,12 @@ class InstanceActivities:
             await provider.release(op_input.app, op_input.epoch, operation.volumes)
             if operation.volumes:
                 await self._store.volumes.delete(op_input.app, operation.provider_id, operation.volumes)
+
+    async def _record_notes(self, instance: Instance) -> None:
+        subject = {"app": instance.app, "component": instance.component, "instance": instance.name}
+        for note in instance.notes:
+            event = {**subject, "time": self._clock(), "kind": "volume.conflict", "message": note}
+            await self._store.events.add(AppEvent.model_validate(event))
 
     async def _check_epoch(self, op_input: OperationInput) -> None:
         """Raise `StaleEpoch` if a newer change has started.

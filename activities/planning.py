@@ -32,7 +32,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import SelectProvidersRequest
 from iarnet.placement.capacity import allocatable_resources
 from iarnet.placement.scheduler import place_components
-from iarnet.planning.data_location import pin_demands_to_data
+from iarnet.planning.data_location import pin_demands_to_data, select_demands
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
@@ -227,6 +227,7 @@ class PlanningActivities:
                 rolling_back=prepare.compensation,
                 last_successful_epoch=snapshot.last_successful_epoch,
                 suspended=snapshot.suspended,
+                reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
                 scope=scope,
                 unreachable=snapshot.unreachable,
                 force_replace=find_components_with_stale_addresses(
@@ -286,8 +287,11 @@ class PlanningActivities:
         if app_provider := next(reversed(current_provider.values()), None):
             current_provider = {c.name: app_provider for c in revision.components} | current_provider
         requested = [c for c in revision.components if scope is None or c.name in scope]
-        demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in requested}
-        demands = pin_demands_to_data(demands, requested, snapshot.volumes, snapshot.active - {*avoid})
+        # Without instances, only the data shows where the application is, including that of other components.
+        located = requested if app_provider else revision.components
+        demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in located}
+        demands = pin_demands_to_data(demands, located, snapshot.volumes, snapshot.active - {*avoid})
+        demands = select_demands(demands, [c.name for c in requested])
         states = [s for s in self._candidate_providers(snapshot) if s.info.id not in avoid]
         return place_components(
             [[demands[name] for name in sorted(demands)]] if demands else [],

@@ -13,7 +13,8 @@ IarnetError
 ├── Forbidden 403
 ├── NotFound 404
 ├── Conflict 409
-│   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable
+│   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
+│       ConfirmationRequired
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -178,6 +179,10 @@ class PortTaken(Conflict):
 
 class VolumeUnavailable(Conflict):
     """A component's data is on a provider that cannot be used now."""
+
+
+class ConfirmationRequired(Conflict):
+    """A deployment would leave data behind, and the request does not confirm that."""
 
 
 class SpecMismatch(Conflict):

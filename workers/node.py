@@ -357,7 +357,7 @@ def _create_activities(
     node = settings.node_name
     analyzer = analysis.create_analyzer(settings, sources)
     revisions = RevisionResolver(
-        store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now, analyzer
+        store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now, analyzer, providers
     )
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 
+from activities.prepare.volumes import VolumeResolver
 from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
@@ -23,7 +24,7 @@ from iarnet.planning.desired_state import (
 )
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
-from iarnet.planning.volume_ownership import preserve_volume_owners
+from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.sources.base import SourceStore, SourceTree
@@ -45,7 +46,8 @@ class TargetRevision:
 
     `deferred_overrides` names the overrides that differ in this older revision and that the next deployment
     reapplies. `is_new` means that the revision is not stored yet, and `has_overrides` that the request's overrides
-    belong to it. `generated_secrets` names the secrets that were created for it. `notes` come from its analysis.
+    belong to it. `generated_secrets` names the secrets that were created for it. `notes` describe its analysis
+    and its volumes.
     """
 
     revision: Revision
@@ -69,7 +71,9 @@ class RevisionResolver:
         override_analysis: OverrideApplier,
         clock: Clock,
         analyzer: Analyzer,
+        providers: Providers,
     ) -> None:
+        self._volumes = VolumeResolver(store, providers)
         self._analyzer = analyzer
         self._store = store
         self._sources = sources
@@ -93,7 +97,9 @@ class RevisionResolver:
             if is_new := await self._has_unreachable_instances(revision):
                 revision = await self._renumber(revision)
             deferred = _differing_keys(app.settings, revision.settings)
-            return TargetRevision(revision, await self._build_requests(app, revision), deferred, is_new=is_new)
+            builds = await self._build_requests(app, revision)
+            notes = await self._volumes.review_changes(prepare, revision, await self._current(app))
+            return TargetRevision(revision, builds, deferred, is_new=is_new, notes=notes)
         running = await self._current(app)
         if request.cause == "migrate" and running:
             # A migration moves the running revision and picks up no newer source or overrides.
@@ -109,10 +115,11 @@ class RevisionResolver:
                 _, analysis = await self._load_analysis(app, revision.commit, overrides)
                 await self._save_overrides(_select_required_variables(request, analysis.components))
             raise
+        notes = await self._volumes.review_changes(prepare, revision, running)
         # First, because the revision records their versions.
         generated = () if prepare.dry_run else await self._ensure_secrets(revision)
         revision, is_new = await self._assign_number(await self._with_secret_versions(revision))
-        notes = await self._list_analysis_notes(app, revision) if request.revision is None else ()
+        notes += await self._list_analysis_notes(app, revision) if request.revision is None else ()
         builds = await self._build_requests(app, revision)
         return TargetRevision(
             revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated, notes=notes
@@ -236,40 +243,24 @@ class RevisionResolver:
     async def _build_revision(
         self, app: App, commit: str, overrides: AppOverrides, previous: Revision | None
     ) -> Revision:
-        """Build a revision of all components, with a placeholder number. `previous` determines volume ownership."""
+        """Build a revision of all components, with a placeholder number. `previous` determines the volume keys."""
         source, analysis = await self._load_analysis(app, commit, overrides)
         components = tuple(scope_component_to_app(app.name, c, analysis.edges) for c in analysis.components)
         overridden = self._override_analysis(analysis.model_copy(update={"components": components}), overrides)
         components = tuple(map(with_build_args, overridden.components))
-        return Revision(
+        revision = Revision(
             app=app.name,
             number=1,
             commit=source.commit,
             tree=source.tree,
             subdir=source.git.subdir,
-            components=preserve_volume_owners(
-                components, await self._volume_holders(previous, components) if previous else ()
-            ),
+            components=components,
             edges=overridden.edges,
             images=await self._image_names(app, source, components),
             settings=overrides,
             created_at=self._clock(),
         )
-
-    async def _volume_holders(self, running: Revision, components: Sequence[Component]) -> Sequence[Component]:
-        """Return the components that have volume data. A re-added component regains the volumes it had inherited."""
-        readded = {c.name for c in components if c.volumes and not running.get_component(c.name)}
-        if not readded:
-            return running.components
-        deployed, revisions = (
-            await self._store.deployments.get_deployed_revisions(running.app),
-            await self._store.revisions.list(running.app),
-        )
-        last = {c.name: c for each in reversed(revisions) if each.number in deployed for c in each.components}
-        inheritors = (
-            c for c in last.values() if c.name in readded and any(volume.owner_component for volume in c.volumes)
-        )
-        return (*running.components, *inheritors)
+        return await self._volumes.assign_keys(revision, previous)
 
     async def _load_analysis(self, app: App, commit: str, overrides: AppOverrides) -> tuple[SourceSnapshot, Analysis]:
         """Return a commit with its analysis. A change of variables alone has no analysis step, so it runs here."""

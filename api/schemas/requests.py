@@ -16,6 +16,7 @@ from iarnet.models.workflow_io import FailurePolicy
 from iarnet.sources.url import parse_repository_url, validate_ref
 
 MAX_ID = 2**31 - 1
+_ORPHAN_VOLUMES = "Confirm that data may be left behind. Otherwise such a run fails with `ConfirmationRequired`."
 _NO_CONTROL_CHARACTERS = StringConstraints(pattern=r"^[^\x00-\x1f\x7f]*$", max_length=255)
 PlainText = Annotated[str, _NO_CONTROL_CHARACTERS]
 SecretName = Annotated[
@@ -136,6 +137,7 @@ class ChangeBody(VariablesBody):
         description="Imported commit to deploy if `fetch` is false. Defaults to the running commit or, if there is "
         "none, to the latest import.",
     )
+    orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
 
 
 class RetryBody(VariablesBody):
@@ -149,6 +151,7 @@ class RetryBody(VariablesBody):
     fetch: StrictBoolean | None = Field(
         default=None, description="Fetch the latest commit first. Defaults to true unless overrides are specified."
     )
+    orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
 
 
 class RollbackBody(Value):

@@ -90,10 +90,11 @@ async def _classify_volumes(
         return dict.fromkeys(volumes, "orphaned")
     instances = await store.instances.list(app=name)
     mounted = {(key, instance.provider_id) for instance in instances for key in instance.volumes}
-    # Only an instance shows which image volumes the current image has.
-    running = {(instance.component, instance.replica) for instance in instances if instance.state == "running"}
     revision = await store.revisions.get(name, app.revision) or next(iter(await store.revisions.list(name, 1)), None)
     components = revision.components if revision else ()
+    owners = {component.name: component.image_volumes.owner for component in components}
+    # Only an instance shows which image volumes the current image has.
+    running = {(owners.get(i.component) or i.component, i.replica) for i in instances if i.state == "running"}
 
     def classify(key: str, provider_id: str) -> VolumeState:
         if (key, provider_id) in mounted:

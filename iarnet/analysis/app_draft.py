@@ -167,7 +167,20 @@ class ComponentDraft:
         env = dict(
             sorted(({name: v for name, v in self.env_reads.items() if name not in self.env} | self.env).items())
         )
+        facts["volumes"] = self._merge_seeded_volumes()
         return Component(**facts | {"name": self.name, "root": self.root or ".", "env": tuple(env.values())})
+
+    def _merge_seeded_volumes(self) -> tuple[Volume, ...]:
+        """Add the volumes of writable bind mounts, which passes must not mistake for the component's data directory.
+
+        One that replaces a detected volume holds data, so it is not used concurrently.
+        """
+        volumes = {volume.path: volume for volume in self.volumes}
+        for seeded in self.facts.get("seeded_volumes", ()):
+            volumes[seeded.path] = (
+                seeded.model_copy(update={"concurrent": False}) if seeded.path in volumes else seeded
+            )
+        return tuple(volumes.values())
 
     def _resolve_conflict(self, name: str, value: Any, source: FieldEvidence | None, detector: str) -> None:
         known = self.facts[name]

@@ -60,6 +60,9 @@ FetchOption = Annotated[
     bool, typer.Option("--fetch/--no-fetch", help="Fetch the latest commit first, or keep the running commit.")
 ]
 DetachOption = Annotated[bool, typer.Option("--detach", "-d", help="Return without waiting for the result.")]
+OrphanVolumesOption = Annotated[
+    bool, typer.Option("--orphan-volumes", help="Deploy even if data is left behind. No volume is deleted.")
+]
 YesOption = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation prompt.")]
 NameOption = Annotated[
     str | None, typer.Option(metavar="NAME", help="Application name. Defaults to the repository name.")

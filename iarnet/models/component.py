@@ -128,12 +128,34 @@ class Volume(Value):
     """A named directory that outlives its instances.
 
     `name` is unique within the component. `owner_component` is set if the volume belongs to another component.
+
+    `seed` is set if the volume replaces a writable bind mount: the image's directory or single file at `path` is
+    merged into it before an instance starts. With `concurrent`, an instance and its successor may use it at the same
+    time. Planning sets `key` if the data is stored under an earlier name (see `iarnet.models.volume`).
     """
 
     name: ComponentName
     path: str = Field(pattern=r"^/")
     read_only: bool = False
     owner_component: ComponentName | None = None
+    seed: Literal["directory", "file"] | None = None
+    concurrent: bool = False
+    key: str | None = None
+
+    @property
+    def is_exclusive(self) -> bool:
+        """Whether an instance that mounts it must stop before its successor starts."""
+        return not (self.read_only or self.concurrent)
+
+
+class ImageVolumes(Value):
+    """Where the data of a component's image volumes is stored, if not under the component's name. Set by planning.
+
+    `owner` replaces that name in their keys. `keys` maps paths to the formerly declared volumes that replica 0 keeps.
+    """
+
+    owner: str | None = None
+    keys: dict[str, str] = {}
 
 
 class BuildSpec(Value):
@@ -175,6 +197,7 @@ class Component(Value):
     ejection: OutlierDetection | None = None
     resources: Resources = Resources(cpu_millis=250, memory_bytes=256 * MIB)
     volumes: tuple[Volume, ...] = ()
+    image_volumes: ImageVolumes = ImageVolumes()
     replicas: int = Field(default=1, ge=0, le=100)
     user: str | None = None
     capabilities: tuple[str, ...] = ()

@@ -18,6 +18,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         *("app", "component", "kind", "replica", "image", "entrypoint", "command", "env", "ports", "volumes"),
         *("resources", "health", "user", "capabilities", "working_dir", "aliases", "files", "container"),
         "secret_versions",
+        "image_volumes",
     ),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (
@@ -34,7 +35,8 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
     "PortBinding": ("port", "protocol", "host_port", "host_ip"),
     "Resources": ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"),
     "Ulimit": ("soft", "hard"),
-    "Volume": ("name", "path", "read_only", "owner_component"),
+    "Volume": ("name", "path", "read_only", "owner_component", "seed", "concurrent", "key"),
+    "ImageVolumes": ("owner", "keys"),
 }
 """The fields that enter a hash, by model name."""
 

@@ -5,7 +5,7 @@ from typing import Literal, NamedTuple
 from pydantic import Field
 
 from iarnet.models.base import AppName, ComponentName, Timestamp, Value
-from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, Volume
+from iarnet.models.component import ComponentKind, EnvVar, HealthCheck, ImageVolumes, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
@@ -45,6 +45,7 @@ class InstanceSpec(Value):
     env: tuple[EnvVar, ...] = ()
     ports: tuple[PortBinding, ...] = ()
     volumes: tuple[Volume, ...] = ()
+    image_volumes: ImageVolumes = ImageVolumes()
     resources: Resources = Resources()
     health: HealthCheck | None = None
     user: str | None = None
@@ -80,6 +81,7 @@ class Instance(Value):
 
     `bridge` is the host's interface in the network of `address`, if the provider has one.
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
+    `notes` are for the user, and only the result of deploying the instance has any.
     """
 
     name: str
@@ -102,6 +104,7 @@ class Instance(Value):
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None
     message: str = ""
+    notes: tuple[str, ...] = ()
 
     @property
     def image_volumes(self) -> tuple[str, ...]:

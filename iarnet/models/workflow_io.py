@@ -75,7 +75,8 @@ class ChangeRequest(WorkflowRequest):
     Without it, `commit` selects an imported commit, by default the most recent import. `components` restricts the
     deployment to these components and their dependencies. `settings`, `secrets` and `observed` are merged into the
     app's overrides; an empty value removes an override unless its key is in `empty_settings`. The `on_failure` policy
-    `auto` means `rollback` if an older revision is running, and `hold` otherwise.
+    `auto` means `rollback` if an older revision is running, and `hold` otherwise. `orphan_volumes` confirms that the
+    deployment may leave data behind.
     """
 
     app: AppName
@@ -92,6 +93,7 @@ class ChangeRequest(WorkflowRequest):
     on_failure: FailurePolicy = "auto"
     avoid_providers: tuple[str, ...] = ()
     keep_data: bool = True
+    orphan_volumes: bool = False
     request_id: str = ""
 
     def to_analyze_request(self, commit: str) -> AnalyzeRequest:

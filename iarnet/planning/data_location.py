@@ -10,9 +10,20 @@ from iarnet.models.volume import VolumeRecord, build_volume_key, parse_image_vol
 
 def is_volume_of(component: Component, key: str) -> bool:
     """Return whether the component declares the volume, or one of its replicas had it as an image volume."""
-    if holder := parse_image_volume_key(key):
-        return holder[0] == component.name and holder[1] < component.replicas
-    return any(build_volume_key(component.name, volume) == key for volume in component.volumes)
+    if any(build_volume_key(component.name, volume) == key for volume in component.volumes):
+        return True
+    if key in component.image_volumes.keys.values():
+        return True
+    holder = parse_image_volume_key(key)
+    owner = component.image_volumes.owner or component.name
+    return holder is not None and holder[0] == owner and holder[1] < component.replicas
+
+
+def select_demands(demands: Mapping[str, PlacementDemand], names: Collection[str]) -> dict[str, PlacementDemand]:
+    """Return the named demands. Unpinned ones follow a pinned demand that is left out, to stay on its provider."""
+    other = next((d for name, d in demands.items() if d.pinned and name not in names), None)
+    pin = {"pinned": other.pinned, "pinned_because": "the application's data is there"} if other else {}
+    return {name: demands[name] if demands[name].pinned else demands[name].model_copy(update=pin) for name in names}
 
 
 def pin_demands_to_data(

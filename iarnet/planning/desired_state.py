@@ -100,7 +100,7 @@ def validate_component(app: str, component: Component) -> None:
             where=f"{component.name}.image",
             hint="Use an image from a registry, or build it from this repository.",
         )
-    if component.replicas > 1 and any(not volume.read_only for volume in component.volumes):
+    if component.replicas > 1 and any(not (volume.read_only or volume.seed) for volume in component.volumes):
         raise InvalidComponent(
             f"{component.name} has a writable volume, so it cannot have {component.replicas} replicas.",
             component=component.name,
@@ -169,6 +169,7 @@ def build_instance_specs(
             env=tuple(variable for variable in env if variable.value is not None),
             ports=_bindings(component, own_ports if replica == 0 else {}),
             volumes=component.volumes,
+            image_volumes=component.image_volumes,
             resources=component.resources,
             health=clamp_health_check(component.health),
             user=component.user,

@@ -8,6 +8,7 @@ from iarnet.models.edge import DependencyCondition, Edge
 from iarnet.models.image import BuildRequest
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.plan import KeptInstance, Operation
+from iarnet.models.volume import build_volume_key, parse_image_volume_key
 from iarnet.planning.dependency_graph import dependency_closure, topological_order
 
 COMMIT_OPERATION_ID = "commit"
@@ -16,11 +17,15 @@ COMMIT_OPERATION_ID = "commit"
 
 @dataclass(frozen=True)
 class DesiredInstance:
-    """An instance that should run, and its provider. `build` is set if its image is built from source."""
+    """An instance that should run, and its provider. `build` is set if its image is built from source.
+
+    The diff sets `predecessors`: the instances of other components whose volumes it takes over after a rename.
+    """
 
     spec: InstanceSpec
     provider_id: str
     build: BuildRequest | None = None
+    predecessors: Collection[str] = ()
 
 
 @dataclass(frozen=True)
@@ -38,6 +43,7 @@ class InstanceDiffInput:
         rolling_back: The existing instances belong to a failed release, so each component reverts as early as it can.
         last_successful_epoch: Epoch of the last successful change. Newer instances may never have become ready.
         suspended: Instances that get no traffic until they are healthy again.
+        reseed: A failed change may have delivered its files to seeded volumes, so their instances are adopted again.
         release: For each provider to vacate, the volumes to remove along with the network once nothing runs there.
     """
 
@@ -51,6 +57,7 @@ class InstanceDiffInput:
     rolling_back: bool = False
     last_successful_epoch: int = 0
     suspended: Collection[str] = ()
+    reseed: bool = False
     release: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
     @cached_property
@@ -70,6 +77,7 @@ def diff_instances(state: InstanceDiffInput) -> tuple[tuple[Operation, ...], tup
     """
     state = replace(state, force_replace={*state.force_replace, *_left_with_only_suspended(state)})
     state = replace(state, desired=[_reuse_unconfirmed_name(desired, state) for desired in state.desired])
+    state = replace(state, desired=_add_predecessors(state))
     kept = _kept_instances(state)
     names = {k.instance for k in kept}
     new = [w for w in state.desired if w.spec.name not in names and _in_scope(state, w.spec.component)]
@@ -114,6 +122,22 @@ def _left_with_only_suspended(state: InstanceDiffInput) -> set[str]:
     return losing - {i.component for i in responsive if (i.provider_id, i.name) in staying}
 
 
+def _add_predecessors(state: InstanceDiffInput) -> list[DesiredInstance]:
+    """Mark the instances of removed components that mount a volume which a desired instance needs for itself."""
+    removed = [i for i in state.actual if i.volumes and i.component not in state.rank]
+    return [
+        replace(desired, predecessors={i.name for i in removed if _holds_volume_of(i, desired.spec)})
+        for desired in state.desired
+    ]
+
+
+def _holds_volume_of(instance: Instance, spec: InstanceSpec) -> bool:
+    exclusive = {build_volume_key(spec.component, volume) for volume in spec.volumes if volume.is_exclusive}
+    exclusive.update(spec.image_volumes.keys.values() if spec.replica == 0 else ())
+    replica = (spec.image_volumes.owner or spec.component, spec.replica)
+    return any(key in exclusive or parse_image_volume_key(key) == replica for key in instance.volumes)
+
+
 def _kept_instances(state: InstanceDiffInput) -> list[KeptInstance]:
     staying = {(i.provider_id, i.name) for i in (_find_keepable(desired, state) for desired in state.desired) if i}
     kept = []
@@ -128,7 +152,7 @@ def _kept_instances(state: InstanceDiffInput) -> list[KeptInstance]:
 def _reuse_unconfirmed_name(desired: DesiredInstance, state: InstanceDiffInput) -> DesiredInstance:
     """Reuse the name of a matching lost or unconfirmed instance, so that it is adopted or recreated, then awaited."""
     existing = _find_match(desired, state)
-    if existing is None or _can_keep(existing, state):
+    if existing is None or _can_keep(existing, desired, state):
         return desired
     return replace(
         desired, spec=desired.spec.model_copy(update={"name": existing.name, "revision": existing.revision})
@@ -138,12 +162,13 @@ def _reuse_unconfirmed_name(desired: DesiredInstance, state: InstanceDiffInput) 
 def _find_keepable(desired: DesiredInstance, state: InstanceDiffInput) -> Instance | None:
     """Return the existing instance that matches `desired` and is known to have become ready."""
     existing = _find_match(desired, state)
-    return existing if existing and _can_keep(existing, state) else None
+    return existing if existing and _can_keep(existing, desired, state) else None
 
 
-def _can_keep(instance: Instance, state: InstanceDiffInput) -> bool:
+def _can_keep(instance: Instance, desired: DesiredInstance, state: InstanceDiffInput) -> bool:
     if instance.state == "running":
-        return instance.epoch <= state.last_successful_epoch
+        needs_seed = state.reseed and any(volume.seed == "directory" for volume in desired.spec.volumes)
+        return instance.epoch <= state.last_successful_epoch and not needs_seed
     return instance.state != "lost"
 
 
@@ -263,14 +288,15 @@ def _conflicts_with(instance: Instance, desired: DesiredInstance) -> bool:
     if instance.provider_id != desired.provider_id:
         return False
     if instance.component != spec.component:
-        return _shares_host_port(instance, spec)
+        return instance.name in desired.predecessors or _shares_host_port(instance, spec)
     if instance.name == spec.name:
         return True
     if spec.kind == "job" and instance.state == "exited":
         return False  # a finished job no longer uses its ports or volumes
     if instance.replica == spec.replica and instance.image_volumes:
         return True  # the new image may not be built or pulled yet, so assume that it declares the same paths
-    return _shares_host_port(instance, spec) or any(not volume.read_only for volume in spec.volumes)
+    is_exclusive = any(volume.is_exclusive for volume in spec.volumes)
+    return is_exclusive or _shares_host_port(instance, spec) or _holds_volume_of(instance, spec)
 
 
 def _shares_host_port(instance: Instance, spec: InstanceSpec) -> bool:
@@ -394,6 +420,8 @@ def _can_overlap(instance: Instance, new: Sequence[DesiredInstance]) -> bool:
 def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: InstanceDiffInput) -> str:
     spec = desired.spec
     if existing := _find_match(desired, state):
+        if existing.state == "running" and existing.epoch <= state.last_successful_epoch:
+            return "keeps running; its mounted files are restored"
         return "was lost" if existing.state == "lost" else "started by an earlier attempt"
     before = [i for i in old if i.component == spec.component and i.replica == spec.replica]
     if not before:

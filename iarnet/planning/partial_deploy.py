@@ -6,6 +6,7 @@ from iarnet.errors import InvalidInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.variables import ALL_COMPONENTS
+from iarnet.models.volume import build_volume_key
 from iarnet.models.workflow_io import ChangeRequest
 
 _SCALING_FIELDS = ("replicas", "cpu", "memory", "storage", "gpu")
@@ -79,5 +80,7 @@ def _check_volume_takeover(app: str, component: Component, dropped: Sequence[Com
             )
 
 
-def _writable_volumes(component: Component) -> set[tuple[str, str]]:
-    return {(v.owner_component or component.name, v.name) for v in component.volumes if not v.read_only}
+def _writable_volumes(component: Component) -> set[str]:
+    """Return the keys of the writable volumes, and the name under which the image volumes are stored."""
+    declared = {build_volume_key(component.name, v) for v in component.volumes if not v.read_only}
+    return {*declared, *component.image_volumes.keys.values(), component.image_volumes.owner or component.name}

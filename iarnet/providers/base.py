@@ -154,6 +154,10 @@ class Provider(Protocol):
         """
         ...
 
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the paths at which instances of the image get image volumes, or None if it is not present."""
+        ...
+
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the size in bytes of the owner's volumes, by `ManagedResource.id`. Unknown sizes are omitted."""
         ...

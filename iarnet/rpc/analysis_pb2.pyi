@@ -151,16 +151,20 @@ class Component(_message.Message):
         percent: int
         def __init__(self, after: _Optional[int] = ..., for_s: _Optional[float] = ..., percent: _Optional[int] = ...) -> None: ...
     class Volume(_message.Message):
-        __slots__ = ("name", "path", "read_only", "owner_component")
+        __slots__ = ("name", "path", "read_only", "owner_component", "seed", "concurrent")
         NAME_FIELD_NUMBER: _ClassVar[int]
         PATH_FIELD_NUMBER: _ClassVar[int]
         READ_ONLY_FIELD_NUMBER: _ClassVar[int]
         OWNER_COMPONENT_FIELD_NUMBER: _ClassVar[int]
+        SEED_FIELD_NUMBER: _ClassVar[int]
+        CONCURRENT_FIELD_NUMBER: _ClassVar[int]
         name: str
         path: str
         read_only: bool
         owner_component: str
-        def __init__(self, name: _Optional[str] = ..., path: _Optional[str] = ..., read_only: _Optional[bool] = ..., owner_component: _Optional[str] = ...) -> None: ...
+        seed: str
+        concurrent: bool
+        def __init__(self, name: _Optional[str] = ..., path: _Optional[str] = ..., read_only: _Optional[bool] = ..., owner_component: _Optional[str] = ..., seed: _Optional[str] = ..., concurrent: _Optional[bool] = ...) -> None: ...
     class File(_message.Message):
         __slots__ = ("name", "path", "value", "secret", "mode", "uid", "gid")
         NAME_FIELD_NUMBER: _ClassVar[int]

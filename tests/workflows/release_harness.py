@@ -186,7 +186,14 @@ class ReleaseHarness:
         store, providers = self.store, self.providers
         sources = GitSourceStore(self._directory / "objects")
         resolver = RevisionResolver(
-            store, sources, self.secrets, lambda *_: "", apply_overrides, clock, BuiltInAnalyzer(sources, analyze)
+            store,
+            sources,
+            self.secrets,
+            lambda *_: "",
+            apply_overrides,
+            clock,
+            BuiltInAnalyzer(sources, analyze),
+            providers,
         )
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         planning = PlanningActivities(store, providers, ports, resolver, NODE, NODE, clock)

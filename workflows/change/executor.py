@@ -21,6 +21,7 @@ from activities.options import (
 from iarnet.errors import error_from_details
 from iarnet.models.activity_io import BatchStep, BatchStepState, OperationInput
 from iarnet.models.deployment import ComponentPhase
+from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation, Plan
 from workflows.change.batch import run_operation_batch
 from workflows.runtime.activity_calls import execute_on_node
@@ -163,6 +164,8 @@ class PlanExecutor:
         )
         if isinstance(result, str):
             self.notes.append(result)
+        elif isinstance(result, Instance):
+            self.notes += [note for note in result.notes if note not in self.notes]
 
     def _activity_input(self, operation: Operation) -> OperationInput:
         return OperationInput(

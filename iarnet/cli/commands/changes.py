@@ -13,6 +13,7 @@ from iarnet.cli.arguments import (
     FetchOption,
     NameOption,
     OnFailureOption,
+    OrphanVolumesOption,
     RefOption,
     SecretOption,
     SetOption,
@@ -37,7 +38,7 @@ from iarnet.cli.variables import (
     SecretEnvFileOption,
     parse_variable_options,
 )
-from iarnet.errors import IarnetError, InvalidInput
+from iarnet.errors import ConfirmationRequired, IarnetError, InvalidInput
 from iarnet.models.variables import ALL_COMPONENTS
 
 
@@ -61,6 +62,7 @@ def deploy_app(
     ref: RefOption = "",
     credential: CredentialOption = None,
     subdir: SubdirOption = "",
+    orphan_volumes: OrphanVolumesOption = False,
 ) -> None:
     """Deploy the latest commit of an application.
 
@@ -73,6 +75,7 @@ def deploy_app(
         "components": components or [],
         "on_failure": on_failure,
         "fetch": fetch,
+        "orphan_volumes": orphan_volumes,
     }
     if not is_app_name(app):
         run = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)
@@ -117,6 +120,7 @@ def retry_app(
         ),
     ] = None,
     detach: DetachOption = False,
+    orphan_volumes: OrphanVolumesOption = False,
 ) -> None:
     """Retry the last deployment, optionally with overrides.
 
@@ -131,6 +135,7 @@ def retry_app(
         **variables,
         "on_failure": on_failure,
         "fetch": fetch,
+        "orphan_volumes": orphan_volumes,
     }
     if fetch:
         warn_about_uncommitted_changes(session, app)
@@ -219,7 +224,14 @@ def _follow_import(session: CliSession, run: dict[str, Any]) -> dict[str, Any]:
 def _run_change(session: CliSession, app: str, verb: str, body: Any = None, *, detach: bool) -> None:
     """Start a change by posting to the application's `verb` route, and report its outcome."""
     run = session.client.post("apps", validate_app_name(app), verb, body=body)
-    report_outcome(session, app, verb, run, detach=detach)
+    try:
+        report_outcome(session, app, verb, run, detach=detach)
+    except ConfirmationRequired as error:
+        if session.output.json or not session.output.err.is_terminal:
+            raise
+        confirm_action(session, f"{error.message}\nNo volume is deleted. Continue without this data?", yes=False)
+        # No fetch, so that the answer applies to the commit that was shown.
+        _run_change(session, app, "retry", {"orphan_volumes": True, "fetch": False}, detach=detach)
 
 
 def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any], *, detach: bool) -> None:

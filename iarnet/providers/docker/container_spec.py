@@ -24,6 +24,9 @@ SPEC_LABEL = "iarnet.spec"
 PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
 
+INTERNAL_DIRECTORY = "/.iarnet"
+"""The directory in a container below which volumes are mounted that the program does not use."""
+
 _BURST_MILLIS = 1000
 _LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
 _EXIT_CODES = {126: "command is not executable", 127: "command not found in the image"}
@@ -39,11 +42,15 @@ _STATES: dict[str, InstanceState] = {
 
 
 class VolumeMount(NamedTuple):
-    """A named volume in a container. `key` is `{component}/{volume}`."""
+    """A named volume in a container. `key` is `{component}/{volume}`.
+
+    If only one of its files is mounted, `host_file` is that file's path on the engine's host.
+    """
 
     key: str
     path: str
     read_only: bool = False
+    host_file: str = ""
 
 
 def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[VolumeMount]:
@@ -54,8 +61,13 @@ def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[V
     declared = [VolumeMount(build_volume_key(spec.component, v), v.path, v.read_only) for v in spec.volumes]
     mounted = {_normalize_path(path) for path in (*(v.path for v in spec.volumes), *spec.container.tmpfs)}
     images = {_normalize_path(path): spec.image for path in spec.container.code_volumes}
+    owner = spec.image_volumes.owner or spec.component
+    inherited = {_normalize_path(path): key for path, key in spec.image_volumes.keys.items() if spec.replica == 0}
+    inherited = {path: key for path, key in inherited.items() if path not in images}
     return declared + [
-        VolumeMount(build_image_volume_key(spec.component, spec.replica, path, images.get(path, "")), path)
+        VolumeMount(
+            inherited.get(path) or build_image_volume_key(owner, spec.replica, path, images.get(path, "")), path
+        )
         for path in sorted({_normalize_path(path) for path in image_paths} - mounted)
     ]
 
@@ -64,6 +76,11 @@ def has_implicit_volumes(container: dict[str, Any]) -> bool:
     """Return whether the engine gave a container anonymous volumes that its configuration did not request."""
     requested = {_normalize_path(mount["Target"]) for mount in container["HostConfig"].get("Mounts") or ()}
     return any(m["Type"] == "volume" and m["Destination"] not in requested for m in container["Mounts"] or ())
+
+
+def list_image_volume_paths(image: dict[str, Any]) -> list[str]:
+    """Return the `VOLUME` paths in the `docker inspect` data of an image."""
+    return [_normalize_path(path) for path in (image.get("Config") or {}).get("Volumes") or ()]
 
 
 def _normalize_path(path: str) -> str:
@@ -205,15 +222,20 @@ def _host_config(
 
 def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount]) -> list[dict[str, Any]]:
     mounted = {_normalize_path(mount.path) for mount in mounts}
-    return [
-        {
-            "Type": "volume",
-            "Source": names.volume(spec.app, *mount.key.split("/")),
-            "Target": mount.path,
-            "ReadOnly": mount.read_only,
-        }
-        for mount in mounts
-    ] + [{"Type": "volume", "Target": path} for path in directories_needing_volumes(spec) if path not in mounted]
+    found: list[dict[str, Any]] = []
+    for index, mount in enumerate(mounts):
+        volume = {"Type": "volume", "Source": names.volume(spec.app, *mount.key.split("/"))}
+        if mount.host_file:
+            # Engines before 26 cannot mount part of a volume. The second mount marks the volume as in use.
+            found.append(
+                {"Type": "bind", "Source": mount.host_file, "Target": mount.path, "ReadOnly": mount.read_only}
+            )
+            found.append(volume | {"Target": f"{INTERNAL_DIRECTORY}/{index}", "ReadOnly": True})
+        else:
+            found.append(volume | {"Target": mount.path, "ReadOnly": mount.read_only})
+    return found + [
+        {"Type": "volume", "Target": path} for path in directories_needing_volumes(spec) if path not in mounted
+    ]
 
 
 def directories_needing_volumes(spec: InstanceSpec) -> tuple[str, ...]:

@@ -22,6 +22,7 @@ from iarnet.providers.docker.container_spec import (
 )
 from iarnet.providers.docker.gateway_container import GATEWAY_LABEL
 from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.volume_seeding import remove_volume
 
 _INSTANCE_LABELS = {NAME_LABEL, APP_LABEL, COMPONENT_LABEL, REVISION_LABEL, REPLICA_LABEL, EPOCH_LABEL, SPEC_LABEL}
 """The labels that identify an instance. A container with missing or invalid labels is left alone."""
@@ -82,7 +83,7 @@ class ResourceInventory:
             return
         _require_owner_label(volume["Labels"], owner, id)
         try:
-            await none_if_not_found(self._engine.call(lambda c: c.remove_volume(id)))
+            await self._engine.call(lambda c: remove_volume(c, id))
         except Conflict as e:
             raise Conflict(
                 f"Volume {id} is in use.", hint=f"List its containers with `docker ps -a --filter volume={id}`."

@@ -33,3 +33,13 @@ class DockerNames:
     def gateway_container(self, provider_id: str) -> str:
         """Return the name of a provider's gateway container."""
         return f"iarnet-gateway.{self.owner}.{provider_id}"
+
+
+def manifest_volume_name(volume: str) -> str:
+    """Return the name of the volume that records which files were delivered to `volume`."""
+    return f"{volume}.manifest"
+
+
+def seeding_container_name(volume: str, role: str) -> str:
+    """Return the name of a short-lived container that delivers files to `volume`."""
+    return f"{volume}.seed-{role}"

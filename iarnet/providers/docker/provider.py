@@ -40,6 +40,7 @@ from iarnet.providers.docker.container_spec import (
     container_config,
     has_implicit_volumes,
     instance_from_container,
+    list_image_volume_paths,
     rewrite_fixed_addresses,
 )
 from iarnet.providers.docker.engine_info import check_engine_health
@@ -123,7 +124,7 @@ class DockerProvider:
         self._start_slots = asyncio.Semaphore(concurrency)
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._fence = EpochFence(self._engine, owner, info.id)
-        self._volumes = DockerVolumes(self._engine, self._names)
+        self._volumes = DockerVolumes(self._engine, self._slow_engine, self._names)
         self._files = ContainerFileCopier(self._engine, secrets)
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
@@ -149,7 +150,12 @@ class DockerProvider:
         self._validate_spec(spec)
         async with self._lock(spec.name):
             await self._fence.admit(spec.app, spec.epoch)
-            return await self._adopt(spec) or await self._create(spec)
+            adopted = await self._adopt(spec)
+            if adopted and any(volume.seed for volume in spec.volumes):
+                # A failed successor may have delivered its own files.
+                _, notes = await self._volumes.ensure(spec)
+                return adopted.model_copy(update={"notes": notes})
+            return adopted or await self._create(spec)
 
     async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
         """Return the application's bridge network, creating it from the pool if necessary."""
@@ -199,6 +205,11 @@ class DockerProvider:
             await self._volumes.remove(app, volume)
             fault_injection.crash_if_fault_armed("volume.removed")
         self._fence.reset(app, epoch)
+
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the image's `VOLUME` paths, or None if the engine does not have the image."""
+        found = await self._engine.inspect_image(image)
+        return list_image_volume_paths(found) if found else None
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the volume sizes that `docker system df` reports. The engine measures all objects for this."""
@@ -337,7 +348,7 @@ class DockerProvider:
         await self._require_image_access(spec)
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
         addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
-        mounts = await self._volumes.ensure(spec)
+        mounts, notes = await self._volumes.ensure(spec)
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)
@@ -363,7 +374,7 @@ class DockerProvider:
             return await self._adopt_after_race(spec)
         fault_injection.crash_if_fault_armed("container.created")
         try:
-            return await self._start(spec, created["Id"])
+            return (await self._start(spec, created["Id"])).model_copy(update={"notes": notes})
         except IarnetError:
             await self._remove_container(created["Id"])
             raise

@@ -1,40 +1,65 @@
 """Named volumes, which outlive the instances that use them."""
 
+import asyncio
+from contextlib import suppress
 from functools import partial
 from typing import Any
+from weakref import WeakValueDictionary
 
 import docker
 
 from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
-from iarnet.providers.docker.container_spec import VolumeMount, list_volume_mounts, volume_labels
+from iarnet.models.volume import build_volume_key
+from iarnet.providers.docker.container_spec import (
+    VolumeMount,
+    list_image_volume_paths,
+    list_volume_mounts,
+    volume_labels,
+)
 from iarnet.providers.docker.names import DockerNames
+from iarnet.providers.docker.volume_seeding import SeedResult, remove_manifest, remove_volume, seed_volume
 
 
 class DockerVolumes:
     """Creates and removes the named volumes on one engine."""
 
-    def __init__(self, engine: DockerEngineClient, names: DockerNames) -> None:
+    def __init__(self, engine: DockerEngineClient, slow_engine: DockerEngineClient, names: DockerNames) -> None:
         self._engine = engine
+        self._slow_engine = slow_engine
         self._names = names
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def ensure(self, spec: InstanceSpec) -> list[VolumeMount]:
-        """Create the missing volumes of the spec and of its image, and return their mounts.
+    async def ensure(self, spec: InstanceSpec) -> tuple[list[VolumeMount], tuple[str, ...]]:
+        """Create the missing volumes of the spec and of its image, and deliver the image's files to seeded ones.
+
+        Returns:
+            The mounts, and notes for the user about files that were not delivered.
 
         Raises:
             SpecMismatch: An unmanaged volume has the same name.
         """
         image = await self._engine.inspect_image(spec.image) or {}
-        mounts = list_volume_mounts(spec, (image.get("Config") or {}).get("Volumes") or ())
-        for mount in mounts:
+        seeded = {build_volume_key(spec.component, volume): volume for volume in spec.volumes if volume.seed}
+        mounts: list[VolumeMount] = []
+        notes: list[str] = []
+        for mount in list_volume_mounts(spec, list_image_volume_paths(image)):
             component, _, short = mount.key.partition("/")
             name = self._names.volume(spec.app, component, short)
             labels = volume_labels(self._names.owner, spec.app, component)
-            # If the volume exists, the engine returns it with its existing labels.
-            created = await self._engine.call(partial(_create, name=name, labels=labels))
-            _require_labels(name, created["Labels"], labels)
-        return mounts
+            volume = seeded.get(mount.key)
+            async with self._locks.setdefault(name, asyncio.Lock()):
+                created = await self._engine.call(partial(_create, name=name, labels=labels, is_seeded=bool(volume)))
+                _require_labels(name, created["Labels"], labels)
+                seed = partial(seed_volume, spec=spec, volume=volume, name=name) if volume else None
+                result = await self._slow_engine.call(seed) if seed else SeedResult()
+            notes += result.notes
+            if result.file:
+                mounts.append(mount._replace(host_file=f"{created['Mountpoint']}/{result.file}"))
+            elif not (volume and volume.seed == "file"):
+                mounts.append(mount)
+        return mounts, tuple(dict.fromkeys(notes))
 
     async def remove(self, app: str, volume: str) -> None:
         """Remove the volume `{component}/{volume}` if it exists. Raises `Conflict` if it is in use."""
@@ -45,12 +70,17 @@ class DockerVolumes:
             return
         _require_labels(name, existing["Labels"], volume_labels(self._names.owner, app, component))
         try:
-            await none_if_not_found(self._engine.call(lambda c: c.remove_volume(name)))
+            await self._engine.call(lambda c: remove_volume(c, name))
         except Conflict as e:
             raise Conflict(f"Volume {name} is in use.", hint="Remove the instances that use it first.") from e
 
 
-def _create(client: docker.APIClient, name: str, labels: dict[str, str]) -> dict[str, Any]:
+def _create(client: docker.APIClient, name: str, labels: dict[str, str], is_seeded: bool) -> dict[str, Any]:
+    if is_seeded:
+        with suppress(docker.errors.NotFound):
+            return dict(client.inspect_volume(name))
+        remove_manifest(client, name)  # left behind if the volume was removed by hand
+    # If the volume exists, the engine returns it with its existing labels.
     created: dict[str, Any] = client.create_volume(name, labels=labels)
     return created
 

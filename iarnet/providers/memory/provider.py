@@ -275,6 +275,11 @@ class MemoryProvider:
         elif (entry := self._entries.get(resource.name)) and entry.instance.id == resource.id:
             await self.remove(resource.name, epoch)
 
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Report that no image declares a volume."""
+        await self._step("list_image_volume_paths")
+        return []
+
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Report every volume as empty."""
         await self._step("measure_volumes")

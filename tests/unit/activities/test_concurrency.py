@@ -24,6 +24,7 @@ from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import AnalyzeRequest, ImportRequest
 from iarnet.models.workflow_io import ChangeRequest as Request
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.sql import SqlStore
@@ -79,7 +80,14 @@ async def test_concurrent_import_does_not_change_deployed_commit(store: SqlStore
     later = await run(activities.import_source, ImportRequest(app="shop"))
     assert later.commit != analyzed.commit
     resolver = RevisionResolver(
-        store, sources, secrets, lambda *_: "", apply_overrides, lambda: NOW, BuiltInAnalyzer(sources, analyze)
+        store,
+        sources,
+        secrets,
+        lambda *_: "",
+        apply_overrides,
+        lambda: NOW,
+        BuiltInAnalyzer(sources, analyze),
+        ProviderRegistry(node="here", owner="here", secrets=secrets),
     )
     prepare = PrepareChangeInput(
         deployment=deployment(), request=Request(app="shop"), commit=analyzed.commit, dry_run=True

@@ -5,12 +5,13 @@ from pathlib import Path
 import pytest
 
 from activities.errors import to_deployment_failure
-from iarnet.errors import VolumeUnavailable
+from iarnet.errors import ConfirmationRequired, VolumeUnavailable
 from iarnet.models.activity_io import FinishChangeInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from tests.e2e.busybox import application, worker
+from tests.e2e.repository import Repository, repository
 from tests.unit.activities.test_planning import PlanningHarness, harness
 
 __all__ = ["harness"]
@@ -87,3 +88,60 @@ async def test_deletion_reports_data_that_it_cannot_reach(harness: PlanningHarne
     assert plan.notes == ("volume db/data is not deleted, because provider two is unavailable",)
     await harness.store.apps.delete("shop")
     assert [(r.key, r.provider_id) for r in await harness.store.volumes.list("shop")] == [("db/data", "two")]
+
+
+async def test_partial_deployment_joins_the_data_of_other_components(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    await harness.set_provider_status(two="active")
+    source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"), worker("web"))
+    await harness.import_and_analyze(source)
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.set_provider_status(one="active")
+    await remove_instances(harness)
+    plan = await harness.deploy(ChangeRequest(app="shop", components=("web",)))
+    assert [(op.component, op.provider_id) for op in plan.operations] == [("web", "two")]
+
+
+async def test_renamed_component_starts_after_its_predecessor_stops(harness: PlanningHarness, tmp_path: Path) -> None:
+    await deploy_database_on_two(harness, tmp_path)
+    source = Repository(tmp_path / "repository")
+    source.replace("iarnet.yaml", "db:", "store:").commit()
+    await harness.import_and_analyze(source)
+    plan = await harness.plan(await harness.begin(ChangeRequest(app="shop")))
+    assert [op.after for op in plan.operations if op.kind == "deploy"] == [("remove.iarnet-shop-db-r1-0",)]
+
+
+async def test_leaving_data_behind_needs_confirmation(harness: PlanningHarness, tmp_path: Path) -> None:
+    await deploy_database_on_two(harness, tmp_path)
+    source = Repository(tmp_path / "repository")
+    source.replace("iarnet.yaml", "data:/data", "other:/other").commit()
+    await harness.import_and_analyze(source)
+    request = ChangeRequest(app="shop", settings={"db.env.MODE": "b"})
+    left = "volume db/data (/data in db) is left behind with its contents"
+
+    assert (
+        f"{left}; this needs --orphan-volumes"
+        in (await harness.plan(await harness.begin(request, dry_run=True))).notes
+    )
+    with pytest.raises(ConfirmationRequired, match="db/data"):
+        await harness.plan(await harness.begin(request))
+    assert len(await harness.store.revisions.list("shop")) == 1
+    assert not (await harness.store.apps.get("shop")).settings.values
+    assert (await harness.deploy(ChangeRequest(app="shop", cause="heal", revision=1))).is_empty
+
+    assert (
+        left in (await harness.plan(await harness.begin(request.model_copy(update={"orphan_volumes": True})))).notes
+    )
+
+
+async def test_renamed_database_keeps_its_generated_password(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(one="active")
+    source = repository(tmp_path / "repository", **{"compose.yaml": "services:\n  db:\n    image: postgres:16\n"})
+    await harness.import_and_analyze(source)
+    first = await harness.deploy(ChangeRequest(app="shop"))
+    source.replace("compose.yaml", "db:", "store:").commit()
+    await harness.import_and_analyze(source)
+    second = await harness.plan(await harness.begin(ChangeRequest(app="shop")))
+    before, after = ([op.spec.secret_versions for op in plan.operations if op.spec] for plan in (first, second))
+    assert before == after != [{}]

@@ -92,6 +92,7 @@ class PlanningHarness:
             apply_overrides,
             clock,
             BuiltInAnalyzer(self.sources, analyze),
+            self.registry,
         )
         ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
         self.planning = PlanningActivities(store, self.registry, ports, self.resolver, OWNER, OWNER, clock)
@@ -327,10 +328,10 @@ async def test_volume_owner_survives_failed_deployments(harness: PlanningHarness
     source = application(tmp_path / "repository", worker("db", volumes="['data:/data']"))
     await harness.import_and_analyze(source)
     await harness.deploy(ChangeRequest(app="shop"))
-    await planned(worker("mistake"))
+    await planned(worker("mistake"), orphan_volumes=True)
     renamed = worker("store", volumes="['data:/data']")
     plan = await planned(renamed)
-    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    assert [v.key for op in plan.operations if op.spec for v in op.spec.volumes] == ["db/data"]
     with pytest.raises(InvalidInput, match="store would take over the volume of db"):
         await planned(renamed, components=("store",))
 
@@ -347,7 +348,7 @@ async def test_readded_component_regains_inherited_volume(harness: PlanningHarne
         progress = DeploymentProgress(app="shop", revision=plan.revision)
         outcome = FinishChangeInput(deployment=asked.deployment, kind="deploy", status="succeeded", progress=progress)
         await harness.run(harness.records.finish_change, outcome)
-    assert [v.owner_component for op in plan.operations if op.spec for v in op.spec.volumes] == ["db"]
+    assert [v.key for op in plan.operations if op.spec for v in op.spec.volumes] == ["db/data"]
 
 
 @pytest.mark.parametrize("asked", ["heal", "recover", "migrate"])

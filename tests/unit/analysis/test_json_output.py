@@ -33,6 +33,8 @@ MODELS: dict[str, type[BaseModel]] = {
     "evidence": Evidence,
     "warning": AnalysisWarning,
 }
+SET_BY_PLANNING = {"volume": {"key"}, "component": {"image_volumes"}}
+"""Fields that only a revision has. An analysis must not choose which data a component mounts."""
 
 
 def properties(name: str) -> set[str]:
@@ -48,11 +50,11 @@ def test_example_matches_schema(name: str) -> None:
 @pytest.mark.parametrize("name", MODELS)
 def test_the_schema_has_the_fields_of_the_models(name: str) -> None:
     fields = {"from" if field == "from_" else field for field in MODELS[name].model_fields}
-    assert properties(name) == fields
+    assert properties(name) == fields - SET_BY_PLANNING.get(name, set())
 
 
 def test_a_component_has_its_documented_fields() -> None:
-    own = set(Component.model_fields) - {"kind", "resources"}
+    own = set(Component.model_fields) - {"kind", "resources"} - SET_BY_PLANNING["component"]
     assert properties("component") == own | {"id", "type", "requirements"}
     assert len(properties("requirements")) == len(Resources.model_fields)
 

@@ -1,9 +1,11 @@
 """Translation of a Compose service's volumes, bind mounts, tmpfs mounts, configs and secrets."""
 
+import hashlib
 import posixpath
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Literal
 
 from pydantic import ValidationError
 
@@ -33,6 +35,12 @@ An anonymous volume there only shields them from a development bind mount, and w
 image.
 """
 _FILE_NAME = re.compile(r"[^/]*\.[A-Za-z][A-Za-z0-9]{1,9}|hosts|passwd|group|timezone|localtime|hostname|machine-id")
+_ENGINE_PATH = re.compile(r"/|/etc/(hosts|hostname|resolv\.conf)|/(dev|proc|sys)(/.*)?")
+"""Paths whose content comes from the engine, so that the image has nothing to seed a volume with."""
+_DATA_PATH = re.compile(
+    r"^/var/lib/|(^|[/._-])(\w*data|db|databases?|sqlite3?|state|storage)(/?$|[_-][^/.]*$)|\.(rdb|aof|duckdb)$"
+)
+"""Paths that suggest a database, which two instances must not open at the same time."""
 
 
 @dataclass(frozen=True)
@@ -63,6 +71,7 @@ class ServiceMounts:
     Attributes:
         volumes: Volumes by container path.
         bind_mounts: Pairs of a repository path to copy into the image and its destination.
+        seeded: The volumes for the writable ones among those, by container path.
         tmpfs: Mount options by container path.
         kernel_paths: Maps mount points of the host's `/`, `/proc` and `/sys` to the container's own paths.
         notes: Warnings as (code, message, node).
@@ -70,6 +79,7 @@ class ServiceMounts:
 
     volumes: dict[str, VolumeMount] = field(default_factory=dict)
     bind_mounts: list[tuple[str, str]] = field(default_factory=list)
+    seeded: dict[str, VolumeMount] = field(default_factory=dict)
     tmpfs: dict[str, str] = field(default_factory=dict)
     kernel_paths: dict[str, str] = field(default_factory=dict)
     notes: list[tuple[str, str, YamlNode]] = field(default_factory=list)
@@ -77,8 +87,24 @@ class ServiceMounts:
     def add_volume(self, name: str, mount: ComposeMount) -> None:
         """Add a volume called `name` at the mount's target."""
         path = posixpath.normpath(mount.target)
-        volume = Volume(name=to_component_name(name), path=path, read_only=mount.read_only)
+        volume = Volume(name=self._choose_name(name), path=path, read_only=mount.read_only)
         self.volumes[path] = VolumeMount(mount.node, volume, name if mount.source else "")
+
+    def add_seeded_volume(self, source: str, seed: Literal["directory", "file"], mount: ComposeMount) -> None:
+        """Add the volume for a writable mount of the repository path `source`."""
+        path = posixpath.normpath(mount.target)
+        name = f"folder-{source}" if seed == "directory" else f"./{source}"
+        is_data = any(_DATA_PATH.search(each.lower()) for each in (source, path))
+        volume = Volume(name=self._choose_name(name), path=path, seed=seed, concurrent=not is_data)
+        self.seeded[path] = VolumeMount(mount.node, volume, name)
+
+    def _choose_name(self, source: str) -> str:
+        """Return a volume name. Normalization can give different sources the same one, and then a hash is added."""
+        name = to_component_name(source)
+        others = (*self.volumes.values(), *self.seeded.values())
+        if any(other.volume.name == name and other.source != source for other in others):
+            return to_component_name(f"{name[:31]}-{hashlib.sha256(source.encode()).hexdigest()[:8]}")
+        return name
 
     def rewrite_kernel_paths(self, text: str) -> str:
         """Replace mount points of the host's `/`, `/proc` and `/sys` in `text` with the container's own.
@@ -185,6 +211,8 @@ def _translate_bind_mount(files: RepoFiles, mount: ComposeMount, mounts: Service
         _translate_host_mount(mount, mounts)
     elif existing := path if _has_content(files, path) else _find_sample(files, path):
         mounts.bind_mounts.append((existing, posixpath.normpath(mount.target)))
+        if not mount.read_only and not _ENGINE_PATH.fullmatch(posixpath.normpath(mount.target)):
+            mounts.add_seeded_volume(path, "file" if files.exists(existing) else "directory", mount)
     elif mount.read_only or (
         _FILE_NAME.fullmatch(posixpath.basename(path)) and not _HIDDEN_DATA_DIRECTORY.search(path)
     ):

@@ -422,9 +422,13 @@ class _ProjectTranslator:
         bind_mounts = [
             (s, t) for s, t in mounts.bind_mounts if not (build and is_copied_by_build(self.files, build, s, t))
         ]
+        self._add_seeded_volumes(declared, mounts, build)
         for source, target in bind_mounts:
             message = (
-                f"{source} is copied into the image at {target} instead of mounted; changes need a new deployment."
+                f"{source} is copied to a volume at {target}. Deployments update the files that the program has not "
+                "changed; add `:ro` if it writes nothing there."
+                if target in mounts.seeded
+                else f"{source} is copied into the image at {target} instead of mounted; changes need a deployment."
             )
             self._warn("mount-copied-to-image", message, spec["volumes"], "info")
         if bind_mounts:
@@ -434,6 +438,24 @@ class _ProjectTranslator:
         if mounts.kernel_paths:
             _rewrite_kernel_paths(declared, mounts)
         return mounts
+
+    def _add_seeded_volumes(
+        self, declared: DeclaredComponent, mounts: ServiceMounts, build: BuildSpec | None
+    ) -> None:
+        """Add the volumes for writable mounts. Code is not shared, because each build adds its own files to it."""
+        volumes = []
+        for target, source in {target: source for source, target in mounts.bind_mounts}.items():
+            if (mount := mounts.seeded.get(target)) is None:
+                continue
+            is_code = build and (
+                source in (".", build.context) or is_copied_by_build(self.files, build, source, target)
+            )
+            is_private = is_code and mount.volume.concurrent
+            volumes.append(
+                mount.volume if is_private else self.shared_volumes.register(declared.name, declared.name, mount)
+            )
+        if volumes:
+            declared.facts["seeded_volumes"] = tuple(volumes)
 
     def _volumes_from(self, component: str, item: YamlNode) -> list[Volume]:
         name, _, mode = item.text("volumes_from").partition(":")

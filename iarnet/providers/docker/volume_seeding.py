@@ -1,0 +1,263 @@
+"""Delivery of an image's files to the volumes that replace writable bind mounts (decision 0084). Blocking.
+
+The files are reached through a helper container of the instance's image, in which the volume is mounted elsewhere.
+"""
+
+import hashlib
+import json
+import posixpath
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import NamedTuple
+
+import docker
+
+from iarnet.models.component import Volume
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.volume import build_volume_key
+from iarnet.providers.docker.container_archive import ContainerArchive, compute_version, copy_entry, create_file_entry
+from iarnet.providers.docker.container_spec import APP_LABEL, INTERNAL_DIRECTORY, OWNER_LABEL
+from iarnet.providers.docker.file_merge import (
+    ABSENT,
+    DIRECTORY,
+    FileMerge,
+    SeedManifest,
+    SeedSource,
+    find_changed_paths,
+    list_parents,
+    merge_files,
+    select_subtrees,
+)
+from iarnet.providers.docker.names import manifest_volume_name, seeding_container_name
+
+_VOLUME = f"{INTERNAL_DIRECTORY}/volume"
+_STATE = f"{INTERNAL_DIRECTORY}/state"
+_MANIFEST = "manifest.json"
+_MAX_DOWNLOADS = 16
+_PATHS_PER_COMMAND = 2000
+_COMMAND_TIMEOUT_S = 120
+_LISTED_PATHS = 5
+_EMPTY_FILE_VERSION = f"{hashlib.sha256().hexdigest()}:666"
+
+
+class SeedResult(NamedTuple):
+    """Notes for the user and, for a single file, its name in the volume. An empty name means: mount nothing."""
+
+    notes: tuple[str, ...] = ()
+    file: str = ""
+
+
+def seed_volume(client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str) -> SeedResult:
+    """Deliver the files at the mount's path in the instance's image to the engine's volume `name`.
+
+    Idempotent. The caller must not seed one volume twice at the same time.
+    """
+    return _VolumeSeeder(client, spec, volume, name).seed()
+
+
+def remove_volume(client: docker.APIClient, name: str) -> None:
+    """Remove a volume if it exists, with its manifest and any helper container that a crash left behind."""
+    for role in ("files", "command"):
+        _remove_container(client, seeding_container_name(name, role))
+    with suppress(docker.errors.NotFound):
+        client.remove_volume(name)
+    remove_manifest(client, name)
+
+
+def remove_manifest(client: docker.APIClient, volume: str) -> None:
+    """Remove the manifest of a volume that no longer exists, so that its successor gets all files."""
+    with suppress(docker.errors.NotFound):
+        client.remove_volume(manifest_volume_name(volume))
+
+
+class _VolumeSeeder:
+    def __init__(self, client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str) -> None:
+        self._client = client
+        self._spec = spec
+        self._volume = volume
+        self._name = name
+        self._labels = {OWNER_LABEL: spec.owner, APP_LABEL: spec.app}
+
+    def seed(self) -> SeedResult:
+        """Deliver the directory or file."""
+        if self._volume.seed == "directory":
+            # In a volume of its own, so that the program neither sees nor serves the manifest.
+            self._client.create_volume(manifest_volume_name(self._name), labels=self._labels)
+        with self._create_helper(["true"]) as id:
+            files = ContainerArchive(self._client, id)
+            return self._seed_directory(files) if self._volume.seed == "directory" else self._seed_file(files)
+
+    def _seed_file(self, files: ContainerArchive) -> SeedResult:
+        """Choose among the volume's files, each of which is named after the version that it started as.
+
+        None is ever replaced, because a running instance would keep writing to the unlinked file.
+        """
+        with files.download(files.resolve(self._volume.path)) as image, files.download(_VOLUME) as stored:
+            member = image.next()
+            # The engine follows a link on the host when it mounts it, so only regular files are accepted.
+            member = member if member and member.isreg() else None
+            version = compute_version(image, member) if member else _EMPTY_FILE_VERSION
+            name = version.replace(":", ".")
+            existing = {posixpath.basename(each.name): each for each in stored if each.isreg()}
+            changed = [
+                n for n, each in existing.items() if not compute_version(stored, each).startswith(n.partition(".")[0])
+            ]
+            if changed:
+                newest = max(changed, key=lambda n: (existing[n].mtime, n))
+                is_conflict = len(changed) > 1 or not version.startswith(newest.partition(".")[0])
+                return SeedResult((self._describe_conflicts([""]),) if is_conflict else (), newest)
+            if member is None and self._volume.concurrent:
+                return SeedResult()
+            if name not in existing:
+                entry = copy_entry(image, member, name) if member else create_file_entry(name, b"", 0o666)
+                files.upload(_VOLUME, [entry])
+            return SeedResult(file=name)
+
+    def _seed_directory(self, files: ContainerArchive) -> SeedResult:
+        manifest = _read_manifest(files)
+        component = self._spec.image_volumes.owner or self._spec.component
+        before = manifest.sources.get(component, SeedSource())
+        origin = f"{self._client.inspect_image(self._spec.image)['Id']}:{self._volume.path}"  # type: ignore[no-untyped-call]
+        if before.image == origin:
+            return SeedResult()
+        with files.download(files.resolve(self._volume.path)) as image:
+            members = {each.name.partition("/")[2]: each for each in image}
+            if (root := members.pop("", None)) and root.isdir() and not manifest.sources and files.is_empty(_VOLUME):
+                files.upload(INTERNAL_DIRECTORY, [copy_entry(image, root, posixpath.basename(_VOLUME))])
+            wanted = self._exclude_other_mounts([path for path, each in members.items() if not each.isdev()])
+            incoming = {path: compute_version(image, members[path]) for path in wanted}
+            changed = find_changed_paths(manifest, self._exclude_other_mounts(before.paths), incoming)
+            current = _read_versions(files, changed)
+            merge = merge_files(manifest, changed, incoming, current)
+            if merge.writes or merge.deletions:
+                # After a crash, either version of a path counts as delivered and not as the program's.
+                either = {p: (*manifest.versions.get(p, (ABSENT,)), incoming[p]) for p in merge.writes}
+                intent = SeedSource(paths=tuple({*before.paths, *incoming}))
+                _write_manifest(files, manifest.versions | either, manifest.sources | {component: intent})
+                files.upload(_VOLUME, (copy_entry(image, members[path], path) for path in merge.writes))
+        undeleted = self._delete(merge, current)
+        unsettled = {*(incoming.keys() & merge.conflicts), *undeleted}
+        settled = set(changed) - unsettled
+        versions = {path: each for path, each in manifest.versions.items() if path not in settled}
+        versions |= {path: (incoming[path],) for path in settled & incoming.keys()}
+        source = SeedSource(image="" if unsettled else origin, paths=tuple(sorted({*incoming, *unsettled})))
+        _write_manifest(files, versions, manifest.sources | {component: source})
+        notes = [self._describe_conflicts(merge.conflicts)] if merge.conflicts else []
+        if undeleted:
+            notes.append(
+                f"{self._spec.component}: {self._format_paths(undeleted)} was deleted from the repository but "
+                "remains, because `rm` failed in the image. Add `rm` to the image, or make the mount read-only."
+            )
+        return SeedResult(tuple(notes))
+
+    def _exclude_other_mounts(self, paths: Sequence[str]) -> list[str]:
+        """Drop the paths that other mounts cover. Deleting a mount point would detach it from running instances."""
+        targets = (*(volume.path for volume in self._spec.volumes), *self._spec.container.tmpfs)
+        covered = {posixpath.relpath(target, self._volume.path) for target in targets}
+        return [path for path in paths if covered.isdisjoint((path, *list_parents(path)))]
+
+    def _delete(self, merge: FileMerge, current: dict[str, str]) -> list[str]:
+        """Delete with the image's own commands, because the archive API cannot. Return the files that remain."""
+        replaced = {path for path in merge.writes if current.get(path, "").startswith(DIRECTORY)}
+        paths = [path for path in merge.deletions if replaced.isdisjoint(list_parents(path))]
+        directories = {path for path in paths if current[path].startswith(DIRECTORY)}
+        remaining = self._run(["rm", "-f"], [path for path in paths if path not in directories])
+        self._run(["rmdir"], [path for path in paths if path in directories])
+        return remaining
+
+    def _run(self, command: list[str], paths: list[str]) -> list[str]:
+        """Run a command on paths in the volume, and return those for which it failed."""
+        failed: list[str] = []
+        for start in range(0, len(paths), _PATHS_PER_COMMAND):
+            batch = paths[start : start + _PATHS_PER_COMMAND]
+            with self._create_helper([*command, *(f"{_VOLUME}/{path}" for path in batch)], "command") as id:
+                try:
+                    self._client.start(id)
+                    status = self._client.wait(id, timeout=_COMMAND_TIMEOUT_S)["StatusCode"]
+                except docker.errors.APIError:  # the image lacks the command
+                    status = 127
+            failed += batch if status else []
+        return failed
+
+    @contextmanager
+    def _create_helper(self, command: list[str], role: str = "files") -> Iterator[str]:
+        name = seeding_container_name(self._name, role)
+        mounts = {self._name: _VOLUME}
+        if self._volume.seed == "directory" and role == "files":
+            mounts[manifest_volume_name(self._name)] = _STATE
+        body = {
+            "Image": self._spec.image,
+            "Entrypoint": command,
+            "User": "0:0",
+            "Labels": self._labels,
+            "Healthcheck": {"Test": ["NONE"]},
+            "HostConfig": {
+                "Mounts": [
+                    {"Type": "volume", "Source": source, "Target": target, "VolumeOptions": {"NoCopy": True}}
+                    for source, target in mounts.items()
+                ],
+                "NetworkMode": "none",
+                "CapDrop": ["ALL"],
+                "CapAdd": ["DAC_OVERRIDE", "FOWNER"],
+                "SecurityOpt": ["no-new-privileges"],
+                "Memory": self._spec.resources.memory_bytes,
+                "NanoCpus": 10**9,
+                "PidsLimit": self._spec.container.pids,
+                "LogConfig": {"Type": "none"},
+            },
+        }
+        _remove_container(self._client, name)
+        id = self._client.create_container_from_config(body, name=name)["Id"]  # type: ignore[no-untyped-call]
+        try:
+            yield id
+        finally:
+            _remove_container(self._client, id)
+
+    def _describe_conflicts(self, paths: Sequence[str]) -> str:
+        remedy = (
+            "delete the file in the instance"
+            if self._volume.seed == "directory"
+            else f"stop the application and run `iarnet volumes rm {self._spec.app}/"
+            f"{build_volume_key(self._spec.component, self._volume)} --force`"
+        )
+        return (
+            f"{self._spec.component}: both the program and the repository changed {self._format_paths(paths)}. The "
+            f"program's version is kept. For the next instance to get the repository's, {remedy}."
+        )
+
+    def _format_paths(self, paths: Sequence[str]) -> str:
+        full = [posixpath.normpath(posixpath.join(self._volume.path, path)) for path in sorted(paths)]
+        more = f" and {len(full) - _LISTED_PATHS} more" if len(full) > _LISTED_PATHS else ""
+        return ", ".join(full[:_LISTED_PATHS]).encode(errors="replace").decode() + more
+
+
+def _remove_container(client: docker.APIClient, name: str) -> None:
+    with suppress(docker.errors.NotFound):
+        client.remove_container(name, v=True, force=True)
+
+
+def _read_manifest(files: ContainerArchive) -> SeedManifest:
+    """Read the manifest. Without an intact one, every file that differs from the image counts as the program's."""
+    try:
+        return SeedManifest.model_validate(json.loads(files.read_file(f"{_STATE}/{_MANIFEST}") or b"{}"))
+    except ValueError:
+        return SeedManifest()
+
+
+def _write_manifest(
+    files: ContainerArchive, versions: dict[str, tuple[str, ...]], sources: dict[str, SeedSource]
+) -> None:
+    document = json.dumps(SeedManifest(versions=versions, sources=sources).model_dump())
+    files.upload(_STATE, [create_file_entry(_MANIFEST, document.encode())])
+
+
+def _read_versions(files: ContainerArchive, paths: Sequence[str]) -> dict[str, str]:
+    """Return the volume's versions at and below `paths`, without reading the rest of a large volume."""
+    versions: dict[str, str] = {}
+    if paths and files.is_empty(_VOLUME):
+        return versions
+    for root in select_subtrees(paths, _MAX_DOWNLOADS):
+        with files.download(f"{_VOLUME}/{root}") as archive:
+            parent = posixpath.dirname(root)
+            versions |= {posixpath.join(parent, each.name): compute_version(archive, each) for each in archive}
+    return versions

@@ -1,0 +1,88 @@
+"""Writable bind mounts keep what the program wrote, and still deliver what the repository changes."""
+
+import json
+from pathlib import Path
+
+import docker
+import pytest
+
+from tests.contract.docker_engine import IMAGE
+from tests.e2e.engine import list_engine_objects
+from tests.e2e.harness import NodeProcess, until
+from tests.e2e.repository import repository
+
+pytestmark = [pytest.mark.slow, pytest.mark.docker]
+
+COMPOSE = f"""\
+services:
+  web:
+    image: {IMAGE}
+    command: [sh, -c, "test ! -e /srv/site/broken && exec httpd -f -p 8080 -h /srv/site"]
+    expose: [8080]
+    volumes: ["./site:/srv/site", "./server.conf:/srv/server.conf", "./notes.json:/srv/notes.json"]
+  store:
+    image: {IMAGE}
+    command: [sleep, "1000000"]
+    volumes: ["./data:/srv/data", "./shop.db:/srv/shop.db"]
+"""
+COMMITTED = ("site/page", "site/both", "site/old/gone", "server.conf", "notes.json", "data/seed", "shop.db")
+
+
+def test_program_and_repository_both_change_mounted_files(
+    running: NodeProcess, repositories: Path, docker_url: str
+) -> None:
+    app = f"mounted-{running.name}"
+    source = repository(repositories / "mounted", **{"compose.yaml": COMPOSE}, **dict.fromkeys(COMMITTED, "one\n"))
+
+    def run(component: str, script: str) -> str:
+        return running.ok("exec", app, component, "--", "sh", "-c", f"cd /srv && {script}").out
+
+    def read_files() -> dict[str, str]:
+        lines = "".join(run(name, "grep -r . *") for name in ("web", "store")).split()
+        return dict(line.split(":") for line in lines)
+
+    running.ok("deploy", source.url, "--name", app)
+    run("web", "for f in site/both site/upload notes.json; do echo mine > $f; done")
+    run("store", "for f in data/table shop.db; do echo mine > $f; done")
+    mine = dict.fromkeys(("site/both", "site/upload", "notes.json", "data/table", "shop.db"), "mine")
+
+    (source.path / "site/old/gone").unlink()
+    for name in ("site/page", "site/both", "site/new/added", "server.conf", "data/seed", "shop.db"):
+        source.write(name, "two\n")
+    source.commit()
+    stopping_first = [note for note in running.ok("--json", "plan", app).json["notes"] if "stops before" in note]
+    assert [note.partition(":")[0] for note in stopping_first] == ["store"]
+    notes = " ".join(running.ok("deploy", app).out.split())
+    assert "repository changed /srv/site/both." in notes
+    assert "repository changed /srv/shop.db." in notes
+    second = mine | dict.fromkeys(("site/page", "site/new/added", "server.conf", "data/seed"), "two")
+    assert read_files() == second
+    assert run("web", "ls -A site").split() == ["both", "new", "page", "upload"]
+
+    before = running.instances(app)
+    source.write("site/broken", "yes\n").write("site/page", "three\n").commit()
+    assert running.cli("deploy", app, "--component", "web").code != 0
+    assert running.instances(app) == before
+    assert read_files() == second
+
+    running.ok("rollback", app)
+    first = dict.fromkeys(COMMITTED, "one") | mine
+    assert read_files() == first
+
+    lost = set(running.instances(app).values())
+    with docker.APIClient(base_url=docker_url, version="auto") as client:
+        for id in lost:
+            client.remove_container(id, force=True, v=True)
+    until(lambda: len(set(running.instances(app).values()) - lost - {""}) == 2, "the instances are recreated", 180)
+    until(lambda: running.api("GET", f"/api/v1/apps/{app}").json()["status"] == "running", "healing has ended")
+    assert read_files() == first
+
+    (source.path / "site/broken").unlink()
+    source.replace("compose.yaml", ', "./shop.db:/srv/shop.db"', "").commit()
+    assert json.loads(running.cli("--json", "deploy", app).err)["error"]["code"] == "ConfirmationRequired"
+    assert running.api("GET", f"/api/v1/apps/{app}").json()["status"] == "running"
+    assert "left behind" in " ".join(running.ok("retry", app, "--no-fetch", "--orphan-volumes").out.split())
+    assert run("web", "cat site/page") == "three\n"
+
+    until(lambda: running.cli("delete", app, "--yes", "--delete-data").code == 0, "no healing is in the way")
+    assert list_engine_objects(docker_url, app) == []
