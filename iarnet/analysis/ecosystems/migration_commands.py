@@ -118,13 +118,28 @@ def python_migration_command(files: RepoFiles, root: str, dependencies: Collecti
     if "flask-migrate" in dependencies and files.paths(join_path(root, "migrations"), 1) and app_object:
         return f"flask --app {app_object[0]} db upgrade"
     if "alembic" in dependencies and files.exists(join_path(root, "alembic.ini")):
-        # A prestart script also creates the first user, but the image may not contain it. Without `-e`, its last
-        # command would hide a failed migration.
         script = next(
             (path for path in _PRESTART_SCRIPTS if runs_migrations(files.text(join_path(root, path)) or "")), ""
         )
-        return f"bash -e {script} || alembic upgrade head" if script else "alembic upgrade head"
+        return _prestart_command(script, files.text(join_path(root, script)) or "") if script else _ALEMBIC_UPGRADE
     return ""
+
+
+def _prestart_command(path: str, text: str) -> str:
+    """Return the command for a prestart script, which migrates and may also create the first user.
+
+    Without `-e`, its last command would hide a failed migration. The image may be unable to run the script, so plain
+    Alembic is the fallback, unless the script has other migrations whose failure that would hide.
+    """
+    lines = (line.strip() for line in text.splitlines())
+    migrations = [line for line in lines if runs_migrations(line) and not _MESSAGE.fullmatch(line)]
+    is_plain = all(_PLAIN_UPGRADE.fullmatch(line) for line in migrations)
+    return f"bash -e {path} || {_ALEMBIC_UPGRADE}" if is_plain else f"bash -e {path}"
+
+
+_ALEMBIC_UPGRADE = "alembic upgrade head"
+_PLAIN_UPGRADE = re.compile(rf"(?:\w{{1,10}} run |python3? -m )?{_ALEMBIC_UPGRADE}")
+_MESSAGE = re.compile(r"echo [^;&|]*")
 
 
 def php_migration_command(files: RepoFiles, root: str, dependencies: Collection[str]) -> str:

@@ -313,32 +313,75 @@ LARAVEL = {
     "public/index.php": "<?php",
     "database/migrations/1.php": "<?php",
 }
+SYMFONY = {
+    "composer.json": json.dumps(
+        {"require": {"symfony/framework-bundle": "7", "doctrine/doctrine-migrations-bundle": "3"}}
+    ),
+    "public/index.php": "<?php",
+    "migrations/1.php": "<?php",
+}
+FLASK_MIGRATE = {"requirements.txt": "flask\nflask-migrate\ngunicorn\n", "app.py": FLASK, "migrations/env.py": ""}
+DJANGO = {
+    "requirements.txt": "django\ngunicorn\n",
+    "manage.py": "import os\nos.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')\n",
+    "shop/settings.py": "STATIC_ROOT = 'static'\n",
+    "shop/wsgi.py": "",
+}
+RAILS = {"Gemfile": "gem 'rails'", "config.ru": "run Rails.application", "db/schema.rb": ""}
+PHOENIX = {
+    "mix.exs": 'def project, do: [app: :shop]\n{:phoenix, "1"},\n',
+    "lib/shop/repo.ex": "defmodule Shop.Repo do\n",
+    "priv/repo/migrations/1_make.exs": "",
+}
+
+
+def express_project(package: str, file: str) -> dict[str, str]:
+    manifest = {"scripts": {"start": "node index.js"}, "dependencies": {"express": "4", package: "1"}}
+    return {"package.json": json.dumps(manifest), "index.js": SERVER, file: ""}
+
+
 OWN_DOCKERFILE = 'FROM python:3.12\nCOPY . .\nEXPOSE 8000\nCMD ["gunicorn", "app:app"]\n'
 
 
+# Each project, with the start of its migration command and of its server command.
+MIGRATING_PROJECTS = {
+    "alembic": (ALEMBIC, "alembic", "gunicorn"),
+    "own-dockerfile": (ALEMBIC | {"Dockerfile": OWN_DOCKERFILE}, "alembic", "gunicorn"),
+    "compound-command": (ALEMBIC | {"Procfile": "web: true; gunicorn app:app\n"}, "alembic", "gunicorn"),
+    "prestart-script": (ALEMBIC | {"prestart.sh": "alembic upgrade head\ntrue\n"}, "alembic", "gunicorn"),
+    "prestart-data-migration": (
+        ALEMBIC | {"prestart.sh": "alembic upgrade head\npython migrate_orders.py\n"},
+        "python migrate_orders.py",
+        "gunicorn",
+    ),
+    "flask-migrate": (FLASK_MIGRATE, "flask", "gunicorn"),
+    "django": (DJANGO, "python manage.py migrate", "gunicorn"),
+    "django-procfile": (DJANGO | {"Procfile": "web: gunicorn shop.wsgi\n"}, "python manage.py migrate", "gunicorn"),
+    "django-own-dockerfile": (DJANGO | {"Dockerfile": OWN_DOCKERFILE}, "python manage.py migrate", "gunicorn"),
+    "prisma": (PRISMA, "prisma", "node"),
+    "knex": (express_project("knex", "knexfile.js"), "knex", "node"),
+    "sequelize": (express_project("sequelize-cli", "migrations/1.js"), "sequelize", "node"),
+    "drizzle": (express_project("drizzle-kit", "drizzle.config.ts"), "drizzle-kit", "node"),
+    "laravel": (LARAVEL, "php artisan migrate", "apache2-foreground"),
+    "doctrine": (SYMFONY, "php bin/console doctrine", "apache2-foreground"),
+    "rails": (RAILS, "bundle exec rails db:prepare", "bundle exec rails server"),
+    "ecto": (PHOENIX, "shop eval", "shop start"),
+}
+
+
 @pytest.mark.parametrize("status", [0, 3])
-@pytest.mark.parametrize(
-    ("files", "tool", "server"),
-    [
-        (ALEMBIC, "alembic", "gunicorn"),
-        (ALEMBIC | {"Dockerfile": OWN_DOCKERFILE}, "alembic", "gunicorn"),
-        (ALEMBIC | {"Procfile": "web: true; gunicorn app:app\n"}, "alembic", "gunicorn"),
-        (ALEMBIC | {"prestart.sh": "alembic upgrade head\ntrue\n"}, "alembic", "gunicorn"),
-        (PRISMA, "prisma", "node"),
-        (LARAVEL, "php", "apache2-foreground"),
-    ],
-    ids=["generated", "own-dockerfile", "compound-command", "prestart-script", "prisma", "laravel"],
-)
-def test_server_starts_only_after_a_successful_migration(
-    files: dict[str, str], tool: str, server: str, status: int, tmp_path: Path
-) -> None:
+@pytest.mark.parametrize("project", MIGRATING_PROJECTS)
+def test_server_starts_only_after_a_successful_migration(project: str, status: int, tmp_path: Path) -> None:
+    files, migration, server = MIGRATING_PROJECTS[project]
     [web] = [c for c in analyze(InMemorySourceTree(files)).components if c.build]
     assert web.build
     command = web.command or json.loads((web.build.dockerfile_inline or "").rpartition("\nCMD ")[2])
-    scripts = {tool: f"exit {status}", server: "echo serving", "prestart.sh": files.get("prestart.sh", "")}
-    for name, script in scripts.items():
-        (tmp_path / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tmp_path / name).chmod(0o755)
-    env = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
+    stub = f'#!/bin/sh\ncase "${{0##*/}} $*" in "{migration}"*) exit {status};; "{server}"*) echo serving;; esac\n'
+    (tmp_path / "bin").mkdir()
+    for program in {"alembic", migration.split()[0], server.split()[0]}:
+        (tmp_path / "bin" / program).write_text(stub)
+        (tmp_path / "bin" / program).chmod(0o755)
+    (tmp_path / "prestart.sh").write_text(files.get("prestart.sh", ""))
+    env = {"PATH": f"{tmp_path}/bin:/usr/bin:/bin"}
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (status, "" if status else "serving\n")
