@@ -10,7 +10,7 @@ import pytest
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
-from tests.e2e.harness import PROGRAMS, NodeProcess, until
+from tests.e2e.harness import HTTP, PROGRAMS, NodeProcess, until
 from tests.e2e.repository import repository
 
 pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
@@ -35,6 +35,55 @@ def test_failed_migration_keeps_the_previous_revision(running: NodeProcess, repo
     assert failed.code != 0
     assert "no such column" in failed.out + failed.err
     assert running.instances(app) == before
+
+
+ALEMBIC_ENV = """from alembic import context
+from sqlalchemy import create_engine
+
+with create_engine("sqlite:////tmp/orders.db").begin() as connection:
+    context.configure(connection=connection)
+    context.run_migrations()
+"""
+ALEMBIC_REVISION = """from alembic import op
+
+revision, down_revision = "first", None
+
+
+def upgrade():
+    op.execute("CREATE TABLE orders (total integer)")
+"""
+ORDERS_SERVER = """import sqlite3
+
+from flask import Flask
+
+app = Flask(__name__)
+
+
+@app.get("/")
+def count_orders():
+    return f"{len(sqlite3.connect('/tmp/orders.db').execute('SELECT total FROM orders').fetchall())} orders"
+"""
+
+
+@pytest.mark.timeout(600)
+def test_failed_alembic_migration_reports_the_sql_error(running: NodeProcess, repositories: Path) -> None:
+    app = f"alembic-{running.name}"
+    source = repository(
+        repositories / "alembic",
+        requirements_DOT_txt="flask\nalembic\ngunicorn\n",
+        app_DOT_py=ORDERS_SERVER,
+        alembic_DOT_ini="[alembic]\nscript_location = schema\n",
+        schema__env_DOT_py=ALEMBIC_ENV,
+        schema__versions__first_DOT_py=ALEMBIC_REVISION,
+    )
+    running.ok("deploy", source.url, "--name", app)
+    before = running.instances(app)
+    source.replace("schema/versions/first.py", "CREATE TABLE orders (total integer)", "DROP TABLE absent").commit()
+    failed = running.cli("deploy", app)
+    assert failed.code == 1
+    assert "no such table: absent" in failed.err
+    assert running.instances(app) == before
+    assert HTTP.get(running.address(app)).text == "0 orders"
 
 
 def test_procfile_line_replaces_the_entrypoint(running: NodeProcess, repositories: Path) -> None:
