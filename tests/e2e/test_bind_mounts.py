@@ -1,14 +1,18 @@
 """Writable bind mounts keep what the program wrote, and still deliver what the repository changes."""
 
 import json
+import os
+import pty
+import subprocess
 from pathlib import Path
 
 import docker
 import pytest
 
 from tests.contract.docker_engine import IMAGE
+from tests.e2e.busybox import application, worker
 from tests.e2e.engine import list_engine_objects
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import PROGRAMS, NodeProcess, until
 from tests.e2e.repository import repository
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
@@ -86,3 +90,29 @@ def test_program_and_repository_both_change_mounted_files(
 
     until(lambda: running.cli("delete", app, "--yes", "--delete-data").code == 0, "no healing is in the way")
     assert list_engine_objects(docker_url, app) == []
+
+
+def test_terminal_is_asked_before_data_is_left_behind(running: NodeProcess, repositories: Path) -> None:
+    app = f"asked-{running.name}"
+    source = application(repositories / "asked", worker("db", volumes="{data: /data}"))
+    running.ok("deploy", source.url, "--name", app)
+    source.replace("iarnet.yaml", "data: /data", "other: /other").commit()
+
+    def answer(text: bytes) -> dict[str, str]:
+        """Deploy with a terminal as stderr, and return the state of each volume."""
+        master, slave = pty.openpty()
+        try:
+            command = [str(PROGRAMS / "iarnet"), "deploy", app]
+            environment = running.environment | {"TERM": "dumb"}
+            subprocess.run(command, env=environment, input=text, stderr=slave, timeout=120, check=False)
+            assert b"Continue without this data?" in os.read(master, 65_536)
+        finally:
+            os.close(master)
+            os.close(slave)
+        return {
+            v["name"].rpartition("/")[2]: v["state"]
+            for v in running.ok("--json", "volumes", "ls", app).json["volumes"]
+        }
+
+    assert answer(b"n\n") == {"data": "in-use"}
+    assert answer(b"y\n") == {"data": "orphaned", "other": "in-use"}

@@ -38,7 +38,8 @@ _FILE_NAME = re.compile(r"[^/]*\.[A-Za-z][A-Za-z0-9]{1,9}|hosts|passwd|group|tim
 _ENGINE_PATH = re.compile(r"/|/etc/(hosts|hostname|resolv\.conf)|/(dev|proc|sys)(/.*)?")
 """Paths whose content comes from the engine, so that the image has nothing to seed a volume with."""
 _DATA_PATH = re.compile(
-    r"^/var/lib/|(^|[/._-])(\w*data|db|databases?|sqlite3?|state|storage)(/?$|[_-][^/.]*$)|\.(rdb|aof|duckdb)$"
+    r"^/var/lib/|(^|[/._-])(\w{0,40}data|db|databases?|sqlite3?|state|storage)(/?$|[_-][^/.]{0,80}$)"
+    r"|\.(rdb|aof|duckdb)$"
 )
 """Paths that suggest a database, which two instances must not open at the same time."""
 
