@@ -12,10 +12,11 @@ def set_up_temporal(
     ctx: typer.Context,
     profile: Annotated[str, typer.Option(metavar="NAME", help="The Temporal CLI profile to write.")] = "default",
 ) -> None:
-    """Configure the Temporal CLI for this node, and print the codec endpoint for the Temporal web UI.
+    """Connect the Temporal CLI and web UI to this node.
 
-    Workflow payloads are encrypted, so Temporal's tools need the node's codec server. The profile contains the API
-    token. It is written to TEMPORAL_CONFIG_FILE, or else to the Temporal CLI's default configuration file.
+    Workflow payloads are encrypted, so Temporal's tools need the node's codec server. This command prints the codec
+    endpoint for the web UI, and writes a profile with the API token to TEMPORAL_CONFIG_FILE, or else to the Temporal
+    CLI's default configuration file.
     """
     session = get_session(ctx)
     client = session.client
