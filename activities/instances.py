@@ -18,7 +18,7 @@ from iarnet.errors import IarnetError, StaleEpoch
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
-from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.traffic import Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
@@ -65,7 +65,7 @@ class InstanceActivities:
             await _wait_for_released_ports(provider, before, services)
             for name in operation.admits:
                 if instance := await provider.inspect(name):
-                    await gateway.admit_endpoint(instance)
+                    await gateway.admit_endpoint(await _with_listening_ports(provider, instance))
 
     @activity.defn
     async def pull_image(self, op_input: OperationInput) -> None:
@@ -187,7 +187,9 @@ class InstanceActivities:
         if instance != recorded:
             await self._store.instances.record(instance)
         if op_input.operation.until == "healthy":
-            await self._gateways.get(provider.info.id).admit_endpoint(instance)
+            is_served = spec.component in spec.gateway_hosts
+            admitted = await _with_listening_ports(provider, instance) if is_served else instance
+            await self._gateways.get(provider.info.id).admit_endpoint(admitted)
         return instance
 
 
@@ -195,6 +197,14 @@ def _select_drain_timeout_s(spec: InstanceSpec | None, *, hold: bool) -> float:
     if spec and spec.container.drain_timeout_s is not None:
         return spec.container.drain_timeout_s
     return _HELD_DRAIN_TIMEOUT_S if hold else _DRAIN_TIMEOUT_S
+
+
+async def _with_listening_ports(provider: Provider, instance: Instance) -> Instance:
+    """Add the TCP ports that the instance listens on now to its undeclared ports, so that others can reach them."""
+    known = {port.port for port in (*instance.ports, *instance.undeclared_ports) if port.protocol == "tcp"}
+    listening = {each.port for each in await provider.list_listeners(instance.name) or () if not each.loopback}
+    found = (PortBinding(port=port) for port in sorted(listening - known))
+    return instance.model_copy(update={"undeclared_ports": (*instance.undeclared_ports, *found)})
 
 
 async def _build_services(provider: Provider, op_input: OperationInput) -> list[Service]:

@@ -79,6 +79,7 @@ InstanceState = Literal["pending", "created", "running", "exited", "lost", "remo
 class Instance(Value):
     """An instance as reported by its provider. `id` is the provider's ID; `address` is the internal IP address.
 
+    `undeclared_ports` are missing from its spec, but its image exposes them or it was seen listening on them.
     `bridge` is the host's interface in the network of `address`, if the provider has one.
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
     `notes` are for the user, and only the result of deploying the instance has any.
@@ -98,6 +99,7 @@ class Instance(Value):
     address: str | None = None
     bridge: str = ""
     ports: tuple[PortBinding, ...] = ()
+    undeclared_ports: tuple[PortBinding, ...] = ()
     volumes: tuple[str, ...] = ()
     exit_code: int | None = None
     oom_killed: bool = False

@@ -6,6 +6,7 @@ from pydantic import Field, StringConstraints
 
 from iarnet.models.base import STRICT_NUMBER, AppName, ComponentName, Value
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
+from iarnet.models.instance import PortBinding
 from iarnet.models.listen_address import HostIp
 
 PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
@@ -74,7 +75,7 @@ class Endpoint(Value):
 
     `suspended`: the instance exited or is unhealthy and is being restarted. `draining`: in-flight requests are
     finishing. `held`: it was stopped before its replacement starts, and new requests wait for the replacement.
-    `revision` is null for an external server.
+    `revision` is null for an external server. `undeclared_ports` are forwarded from the component's address too.
     """
 
     app: AppName
@@ -85,6 +86,7 @@ class Endpoint(Value):
     address: str
     weight: int = Field(default=100, ge=1, le=10_000)
     state: EndpointState = "active"
+    undeclared_ports: tuple[PortBinding, ...] = ()
 
 
 class RouteBackend(Value):

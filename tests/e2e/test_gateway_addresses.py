@@ -207,3 +207,21 @@ def test_forged_source_address_from_another_bridge_is_ignored(
         until(partial(has_received, route["component"], route["listens"].partition(":")[0]), "a datagram arrives")
     assert [set(count_log_lines(engine, f"iarnet-sinks-{name}-r1-0")) for name in names] == [{"inside"}] * 2
     running.ok("delete", "sinks", "--yes")
+
+
+def test_undeclared_ports_are_reachable(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
+    """One port is open before the instance is ready, one only its image exposes, and one is in use on the host."""
+    with socket.create_server(("0.0.0.0", 0)) as taken:
+        dockerfile = f"FROM {IMAGE}\nEXPOSE {taken.getsockname()[1]} 7002\n"
+        early = "nc -ll -p 7001 -e echo early & until nc localhost 7001 < /dev/null; do :; done"
+        server = {"build": ".", "command": ["sh", "-c", f"{early}; exec httpd -f -p 8080"], "ports": ["8080"]}
+        client = {"image": IMAGE, "command": "sleep 1000000", "stop_grace_period": "1s"}
+        compose = json.dumps({"services": {"mail": server, "ask": client}})
+        source = repository(repositories / "undeclared", compose_DOT_yaml=compose, Dockerfile=dockerfile)
+        running.ok("deploy", source.url, "--name", "undeclared")
+    assert call_from(engine, "iarnet-undeclared-ask-r1-0", "mail:7001") == "early"
+    late = engine.exec_create(find_container(engine, "iarnet-undeclared-mail-r1-0"), "nc -ll -p 7002 -e echo late")
+    engine.exec_start(late, detach=True)
+    until(partial(responds_with, engine, "iarnet-undeclared-ask-r1-0", "mail:7002", "late"), "it answers")
+    running.ok("status", "undeclared")
+    running.ok("delete", "undeclared", "--yes")

@@ -6,8 +6,9 @@ from pathlib import Path
 import docker
 import pytest
 
-from tests.contract.docker_engine import sweeping_client
+from tests.contract.docker_engine import exec_output, sweeping_client
 from tests.e2e.busybox import application, render_manifest, server
+from tests.e2e.engine import find_container
 from tests.e2e.harness import NodeProcess, until
 from tests.e2e.load import generate_load
 from tests.e2e.test_gateway import containers, greeting, published_port
@@ -84,3 +85,18 @@ def test_remote_gateway_loses_no_request_on_deploy_or_node_restart(
 def gateway(engine: docker.APIClient, node: NodeProcess) -> str:
     (found,) = engine.containers(filters={"label": [f"iarnet.owner={node.owner}", "iarnet.gateway"]})
     return str(found["Id"])
+
+
+def test_components_on_a_remote_engine_have_their_own_addresses(
+    remote_setup: tuple[NodeProcess, TlsEngine], repositories: Path, engine: docker.APIClient
+) -> None:
+    node, _ = remote_setup
+    names = ("east", "west")
+    source = application(repositories / "abroad", *(server(name, greeting(name)) for name in names))
+    node.ok("deploy", source.url, "--name", "abroad")
+    client = find_container(engine, "iarnet-abroad-east-r1-0")
+    for name in names:
+        request = ("wget", "-q", "-O", "-", "--header", "Host: other", f"http://{name}:8080/")
+        assert exec_output(engine, client, *request).strip() == name
+    node.ok("delete", "abroad", "--yes")
+    assert engine.containers(all=True, filters={"name": f"iarnet-route.{node.owner}"}) == []

@@ -19,11 +19,12 @@ from iarnet.gateway.envoy.stats.health_events import HealthEventReader
 from iarnet.gateway.envoy.stats.sampler import TrafficSampler
 from iarnet.gateway.envoy.traffic_config_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, TrafficConfigState
 from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.models.instance import Instance
+from iarnet.models.instance import Instance, PortBinding
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
 from iarnet.store.base import TrafficRepository
 
 _APPLY_TIMEOUT_S = 10.0
+_MAX_UNDECLARED_PORTS = 32
 
 log = structlog.get_logger()
 
@@ -108,6 +109,7 @@ class EnvoyGateway:
             await self._store.put_endpoint(endpoint)
             # Reuse the record: with many components, reading it is most of the cost.
             await self._apply(instance.app, config.with_endpoint(endpoint))
+            await self._open_undeclared_ports(config, endpoint, instance.undeclared_ports)
         if all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
             await self._remove_held([e for e in before.values() if e.state == "held"])
 
@@ -220,6 +222,21 @@ class EnvoyGateway:
         await self._store.set_services(instance.app, self._provider_id, services)
         await self._apply(instance.app)
         return config._replace(services=services)
+
+    async def _open_undeclared_ports(
+        self, config: AppTrafficConfig, endpoint: Endpoint, ports: Sequence[PortBinding]
+    ) -> None:
+        """Add the ports to the endpoint one by one, skipping those that Envoy can't bind, such as the host's SSH."""
+        for port in (port for port in ports[:_MAX_UNDECLARED_PORTS] if port not in endpoint.undeclared_ports):
+            extended = endpoint.model_copy(update={"undeclared_ports": (*endpoint.undeclared_ports, port)})
+            try:
+                await self._apply(endpoint.app, config.with_endpoint(extended))
+            except GatewayRefused as error:
+                log.warning("undeclared port not served", instance=endpoint.instance, problem=error.message)
+                await self._apply(endpoint.app, config.with_endpoint(endpoint))
+            else:
+                endpoint = extended
+                await self._store.put_endpoint(endpoint)
 
     async def _refresh_all(self) -> None:
         """Apply the changes that other processes have stored. One app's rejection does not block the others."""
@@ -338,7 +355,7 @@ class EnvoyGateway:
 
 
 def _build_endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
-    """Build an instance's endpoint, preserving the weight of its existing one."""
+    """Build an instance's endpoint, preserving the weight and the undeclared ports of its existing one."""
     assert instance.address
     return Endpoint(
         app=instance.app,
@@ -348,4 +365,5 @@ def _build_endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
         revision=instance.revision,
         address=instance.address,
         weight=known.weight if known else Endpoint.model_fields["weight"].default,
+        undeclared_ports=known.undeclared_ports if known else (),
     )

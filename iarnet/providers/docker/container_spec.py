@@ -165,6 +165,7 @@ def instance_from_container(container: dict[str, Any], provider_id: str) -> Inst
         address=network.get("IPAddress") or None,
         bridge=bridge_name(network["NetworkID"]) if network.get("IPAddress") else "",
         ports=_ports(container_labels.get(PORTS_LABEL, ""), container["HostConfig"].get("PortBindings") or {}),
+        undeclared_ports=_image_ports(container["Config"]),
         exit_code=state["ExitCode"] if ended else None,
         oom_killed=state["OOMKilled"],
         started_at=_parse_time(state["StartedAt"]),
@@ -327,6 +328,13 @@ def _message(state: dict[str, Any]) -> str:
 def _ports(listed: str, bindings: dict[str, list[dict[str, str]] | None]) -> tuple[PortBinding, ...]:
     """Return the port bindings in the spec's order, which is kept in a label because the engine loses it."""
     return tuple(_port(key, bindings.get(key) or []) for key in listed.split(",") if key)
+
+
+def _image_ports(config: dict[str, Any]) -> tuple[PortBinding, ...]:
+    """Return the TCP and UDP ports that only the image exposes. The engine does not validate them."""
+    keys = {*(config.get("ExposedPorts") or ())} - {*config["Labels"].get(PORTS_LABEL, "").split(",")}
+    matches = (re.fullmatch(r"([1-9][0-9]{0,4})/(tcp|udp)", key) for key in sorted(keys))
+    return tuple(_port(match[0], []) for match in matches if match and int(match[1]) < 65536)
 
 
 def _port(key: str, bindings: list[dict[str, str]]) -> PortBinding:

@@ -54,18 +54,17 @@ class ContainerProber:
     async def list_listeners(self, instance: Instance, pid: int) -> tuple[ListeningSocket, ...] | None:
         """Return the instance's listening TCP sockets, or None if they can't be read.
 
-        They are read with `cat` inside the container or, on a local engine, from `/proc` for the host process ID
-        `pid`.
+        On a local engine they are read from `/proc` for the host process ID `pid`, which is much faster. Otherwise
+        they are read with `cat` inside the container.
         """
         if instance.state != "running":
             return ()
-        code, output = await self._run(instance, _CAT_TABLES)
-        if code not in COMMAND_NOT_FOUND_CODES:
-            return parse_listening_sockets(output) if _HEADING in output else None
-        if not (self._engine.connection.local and instance.address):
-            return None
-        table = await asyncio.to_thread(_read_host_socket_tables, pid, instance.address)
-        return None if table is None else parse_listening_sockets(table)
+        if self._engine.connection.local and instance.address:
+            table = await asyncio.to_thread(_read_host_socket_tables, pid, instance.address)
+            if table is not None:
+                return parse_listening_sockets(table)
+        _, output = await self._run(instance, _CAT_TABLES)
+        return parse_listening_sockets(output) if _HEADING in output else None
 
     async def _probe_port(self, instance: Instance, check: HealthCheck, port: int) -> ProbeResult:
         connection = self._engine.connection

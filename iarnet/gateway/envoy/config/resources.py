@@ -66,6 +66,7 @@ def build_xds_resources(
     for resolved in map(resolver.resolve, routes):
         if resolved.service:
             routes_by_service[resolved.service.name].append(resolved)
+    services += _undeclared_services(services, endpoints)
     endpoints_by_component: dict[str, list[Endpoint]] = defaultdict(list)
     for endpoint in endpoints:
         endpoints_by_component[endpoint.component].append(endpoint)
@@ -103,6 +104,20 @@ def build_xds_resources(
         if bind.http:
             built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.service, listener_routes)
     return built
+
+
+def _undeclared_services(declared: Sequence[Service], endpoints: Sequence[Endpoint]) -> list[Service]:
+    """Return a plain TCP or UDP service at its component's address for each undeclared port of an endpoint."""
+    by_component = {service.component: service for service in declared}
+    location = {"app", "component", "provider_id", "address", "address_index", "subnet", "bridge"}
+    derived = (
+        Service(**by_component[e.component].model_dump(include=location), port=port.port, protocol=port.protocol)
+        for e in endpoints
+        if e.component in by_component
+        for port in e.undeclared_ports
+    )
+    by_name = {service.name: service for service in derived}
+    return [by_name[name] for name in sorted(by_name.keys() - {service.name for service in declared})]
 
 
 def _supports_http2(service: Service) -> bool:
