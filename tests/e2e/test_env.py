@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.contract.docker_engine import IMAGE
-from tests.e2e.busybox import application, render_manifest, worker
+from tests.e2e.busybox import application, render_manifest, server, worker
 from tests.e2e.harness import NodeProcess
 from tests.e2e.repository import repository
 from tests.e2e.test_secrecy import collect_histories, collect_output, files, find_secrets
@@ -86,6 +86,15 @@ def test_variables_apply_to_the_running_commit(running: NodeProcess, repositorie
 
     running.ok("deploy", source.url, "--name", app)
     assert show() == "bad unset while stopped", "a repository URL deploys the commit that it imports"
+    running.ok("delete", app, "--yes")
+
+
+def test_variables_of_a_rolled_back_change_are_not_kept(running: NodeProcess, repositories: Path) -> None:
+    app = "reverted"
+    web = server(command="sh -c 'test $MODE = good && exec httpd -f -p 8080'", stop_grace_period="1s")
+    running.ok("deploy", application(repositories / app, web).url, "--name", app, "--env", "MODE=good")
+    assert "rolled-back" in running.cli("env", "set", app, "MODE=bad", "OTHER=1").err
+    assert list_variables(running, app) == {"MODE": ("good", "applied")}
     running.ok("delete", app, "--yes")
 
 

@@ -500,7 +500,12 @@ async def test_cancelling_ends_the_change(shop: ServedApi) -> None:
             "DeployApp",
             {"components": ["web"], "settings": {"web.env.A": "1"}},
         ),
-        ("deploy", {"fetch": False, "on_failure": "hold"}, "DeployApp", {"fetch": False, "on_failure": "hold"}),
+        (
+            "deploy",
+            {"fetch": False, "on_failure": "hold"},
+            "DeployApp",
+            {"fetch": False, "commit": COMMIT, "on_failure": "hold"},
+        ),
         ("stop", {}, "StopApp", {"cause": "stop", "fetch": False}),
         ("start", {}, "DeployApp", {"cause": "start", "fetch": False, "revision": 2}),
         # The shop's last request specified revision 1.
