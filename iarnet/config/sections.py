@@ -366,8 +366,9 @@ class GrpcSettings(Value):
 class BuildSettings(Value):
     """Options for all image builds."""
 
-    network: str = Field(
-        default="", description="network for build steps: a name, `host` or `none`; empty uses the engine's default"
+    # The engine's BuildKit rejects named networks (decision 0083).
+    network: Literal["", "host", "none"] = Field(
+        default="", description="network for build steps: `host` or `none`; empty uses the engine's default bridge"
     )
     allowed_hosts: tuple[Annotated[str, AfterValidator(_validate_host)], ...] = Field(
         default=(), description="private hosts (`host` or `host:port`) allowed in `ADD` URLs and as image registries"

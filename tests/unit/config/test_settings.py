@@ -90,6 +90,8 @@ def test_error_masks_password(load):
         ("IARNET_CPUS_LIMIT", "1", "Unknown key", "`IARNET_CPU_LIMIT`"),
         ("IARNET_MODE", "swarm", "must be ''", ""),
         ("IARNET_CPU_LIMIT", "many", "`resource_limits.cpu` must be a number", ""),
+        ("IARNET_BUILDS__NETWORK", "builds", "'host' or 'none'", ""),
+        ("IARNET_BUILDS__ALLOWED_HOSTS", "https://a.internal", "must be a host", ""),
         ("IARNET_BUILDS__ARGS", "A", "`A` has no value", "NAME=value"),
         ("IARNET_BUILDS__ARGS", "{", "Invalid JSON", ""),
         ("IARNET_BUILDS__ARGS__A__B", "x", "Unknown key", ""),
