@@ -53,6 +53,7 @@ from iarnet.planning.plan_notes import (
     rotated_secret_notes,
     runtime_detected_value_notes,
     undeleted_volume_notes,
+    unenforced_storage_notes,
     unremovable_instance_notes,
 )
 from iarnet.planning.public_urls import https_urls_by_port
@@ -260,6 +261,7 @@ class PlanningActivities:
                 *rotated_secret_notes(snapshot.previous, revision),
                 *privilege_notes(revision.components),
                 *describe_clamped_values(revision.components),
+                *unenforced_storage_notes(revision.components),
                 *downtime_notes(operations),
                 *port_handover_notes(operations),
                 *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),

@@ -235,7 +235,7 @@ class BuildFailed(IarnetError):
 
 
 class InsufficientCapacity(IarnetError):
-    """No provider can run a component."""
+    """No provider can run a component, or a disk is too full for a build."""
 
     status = 409
 

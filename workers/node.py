@@ -330,6 +330,8 @@ def _create_builder(
         ca_bundle=builds.ca_bundle,
         proxy=builds.proxy,
         timeout_s=builds.timeout_s,
+        min_free_bytes=settings.system_reserve.storage_bytes,
+        data_dir=settings.data_dir,
         redact=secrets.redact,
     )
 

@@ -14,6 +14,7 @@ class ImageBuilder(Protocol):
 
         Raises:
             BuildFailed: The build failed. The error has the failing step and the end of the log.
+            InsufficientCapacity: A disk is nearly full.
         """
         ...
 

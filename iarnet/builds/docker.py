@@ -20,6 +20,7 @@ from iarnet.builds.context import (
     parse_dockerignore,
     write_build_context,
 )
+from iarnet.builds.disk_space import require_free_space
 from iarnet.builds.dockerfile_compat import (
     FRONTEND_ARG,
     AdaptedDockerfile,
@@ -74,6 +75,8 @@ class DockerBuilder:
             tools to it. Tools that read only the system bundle, such as apt, need a base image that trusts the CA.
         proxy: HTTP proxy for the build steps.
         timeout_s: Time limit of one build.
+        min_free_bytes: Free space that a new build needs on the disks of `data_dir` and of a local engine.
+        data_dir: The node's data directory.
         redact: Removes secrets from log lines and errors.
     """
 
@@ -92,12 +95,15 @@ class DockerBuilder:
         ca_bundle: Path | None = None,
         proxy: str = "",
         timeout_s: float = 1800.0,
+        min_free_bytes: int = 0,
+        data_dir: Path | None = None,
         redact: Callable[[str], str] = str,
     ) -> None:
         self._url, self._sources, self._clock = url, sources, clock
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
+        self._min_free_bytes, self._data_dir = min_free_bytes, data_dir
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def image_name_for(self, app: str, tree: SourceTree, build: BuildSpec) -> str:
@@ -116,6 +122,7 @@ class DockerBuilder:
             existing = await self._inspect(request.image)
             if existing and _belongs_to_app(existing, request):
                 return BuildResult(image=request.image, digest=existing["Id"], cached=True, duration_s=0)
+            await self._require_free_space()
             if request.build.overlay:
                 request = await self._build_overlay_base(request, on_line)
             log = BuildLog(on_line, redact=self._redact)
@@ -153,6 +160,13 @@ class DockerBuilder:
             for name in await engine.query(lambda c: _list_image_names(c, app)):
                 with suppress(ImageUnavailable, Conflict):
                     await engine.call(lambda c, name=name: c.remove_image(name))  # type: ignore[misc]
+
+    async def _require_free_space(self) -> None:
+        directories = [self._data_dir] if self._data_dir else []
+        async with connect_docker_engine(self._url) as engine:
+            if engine.connection.local:
+                directories.append(Path((await engine.query(lambda c: c.info()))["DockerRootDir"]))
+        await asyncio.to_thread(require_free_space, directories, self._min_free_bytes)
 
     async def _build_overlay_base(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildRequest:
         """Build the image without its overlay, and return the request that adds the overlay to it."""

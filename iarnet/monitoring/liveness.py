@@ -60,20 +60,34 @@ class LivenessProber:
     async def run(self, publish: PublishEvent) -> None:
         """Probe instances and publish `unhealthy` events until cancelled."""
         self._reload_at = 0.0
-        while True:
-            await self._sync_targets()
-            gateway_results = await self._get_gateway_results()
-            now = time.monotonic()
-            due = [
-                target for name, target in self._targets.items() if name not in gateway_results and target.due <= now
-            ]
-            failing = {target for name, target in self._targets.items() if not gateway_results.get(name, True)}
-            await asyncio.gather(
-                *(self._probe_target(target, publish) for target in due),
-                *(self._publish(target.instance, publish) for target in failing - self._failing),
-            )
-            self._failing = failing
-            await asyncio.sleep(_ROUND_INTERVAL_S)
+        probes: dict[_ProbeTarget, asyncio.Task[None]] = {}
+        try:
+            while True:
+                await self._run_round(probes, publish)
+                await asyncio.sleep(_ROUND_INTERVAL_S)
+        finally:
+            for task in probes.values():
+                task.cancel()
+            await asyncio.gather(*probes.values(), return_exceptions=True)
+
+    async def _run_round(self, probes: dict[_ProbeTarget, asyncio.Task[None]], publish: PublishEvent) -> None:
+        """Start the probes that are due, without waiting: one instance's check may hang until its timeout."""
+        await self._sync_targets()
+        for target, task in list(probes.items()):
+            if task.done():
+                del probes[target]
+                if not task.cancelled():
+                    task.result()
+            elif self._targets.get(target.instance.name) is not target:
+                task.cancel()
+        gateway_results = await self._get_gateway_results()
+        now = time.monotonic()
+        for name, target in self._targets.items():
+            if name not in gateway_results and target.due <= now and target not in probes:
+                probes[target] = asyncio.create_task(self._probe_target(target, publish))
+        failing = {target for name, target in self._targets.items() if not gateway_results.get(name, True)}
+        await asyncio.gather(*(self._publish(target.instance, publish) for target in failing - self._failing))
+        self._failing = failing
 
     async def _sync_targets(self) -> None:
         """Apply the queued updates. A full reload is rare, because its cost grows with the number of instances."""

@@ -19,7 +19,14 @@ import pytest
 import pytest_asyncio
 
 from iarnet.builds.docker import DockerBuilder
-from iarnet.errors import BuildFailed, IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
+from iarnet.errors import (
+    BuildFailed,
+    IarnetError,
+    ImageUnavailable,
+    InsufficientCapacity,
+    ProviderRefused,
+    ProviderUnavailable,
+)
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.source import GitSource
@@ -134,6 +141,28 @@ async def test_image_of_another_application_is_refused_under_any_name(shop: Buil
             with pytest.raises(ProviderRefused, match=r"is private to it|is an image ID") as error:
                 await harness.provider.deploy(instance_spec(harness, image=image))
             assert error.value.where == "web.image"
+
+
+async def test_health_check_of_an_image_runs_at_most_once_a_second(shop: BuildFixture) -> None:
+    async with docker_harness() as harness:
+        ours = replace(shop, app=harness.app)
+        ours.write_file("Dockerfile", f"FROM {BASE}\nHEALTHCHECK --interval=1ms --retries=7 CMD true\n")
+        built = await ours.build(dockerfile="Dockerfile")
+        harness.image_tags.append(built.image)
+        instance = await harness.provider.deploy(instance_spec(harness, image=built.image))
+        check = shop.engine.inspect_container(instance.id)["Config"]["Healthcheck"]
+    assert check == {"Test": ["CMD-SHELL", "true"], "Interval": 10**9, "Retries": 7}
+
+
+async def test_full_disk_refuses_only_new_builds(shop: BuildFixture, tmp_path: Path) -> None:
+    shop.write_file("Dockerfile", f"FROM {BASE}\n")
+    await shop.build(dockerfile="Dockerfile")
+    assert (await shop.build(shop.builder(min_free_bytes=1 << 60), dockerfile="Dockerfile")).cached
+    shop.write_file("more", "x")
+    for data_dir, where in ((None, shop.engine.info()["DockerRootDir"]), (tmp_path, str(tmp_path))):
+        with pytest.raises(InsufficientCapacity, match="nearly full") as error:
+            await shop.build(shop.builder(min_free_bytes=1 << 60, data_dir=data_dir), dockerfile="Dockerfile")
+        assert error.value.where == where
 
 
 # Failed builds.

@@ -30,6 +30,7 @@ INTERNAL_DIRECTORY = "/.iarnet"
 _BURST_MILLIS = 1000
 _LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": "10m", "max-file": "3"}}
 _EXIT_CODES = {126: "command is not executable", 127: "command not found in the image"}
+_MIN_HEALTH_INTERVAL_NS = 1_000_000_000
 _STATES: dict[str, InstanceState] = {
     "created": "created",
     "running": "running",
@@ -148,6 +149,16 @@ def container_config(
         joined = {names.network(spec.app): {"Aliases": list(spec.aliases)}}
         body["NetworkingConfig"] = {"EndpointsConfig": joined}
     return {key: value for key, value in body.items() if value is not None}
+
+
+def clamp_image_health_check(image: Mapping[str, Any] | None) -> dict[str, Any]:
+    """Return the container settings that raise the intervals of an image's `HEALTHCHECK` to one second.
+
+    The engine runs that check itself, at intervals as short as 1 ms. `image` is the `docker inspect` data.
+    """
+    check = ((image or {}).get("Config") or {}).get("Healthcheck") or {}
+    short = [name for name in ("Interval", "StartInterval") if 0 < check.get(name, 0) < _MIN_HEALTH_INTERVAL_NS]
+    return {"Healthcheck": dict.fromkeys(short, _MIN_HEALTH_INTERVAL_NS)} if short else {}
 
 
 def instance_from_container(container: dict[str, Any], provider_id: str) -> Instance:

@@ -37,6 +37,7 @@ from iarnet.providers.docker.container_spec import (
     NAME_LABEL,
     OWNER_LABEL,
     SPEC_LABEL,
+    clamp_image_health_check,
     container_config,
     has_implicit_volumes,
     instance_from_container,
@@ -345,7 +346,8 @@ class DockerProvider:
             return None
 
     async def _create(self, spec: InstanceSpec) -> Instance:
-        await self._require_image_access(spec)
+        image = await self._engine.inspect_image(spec.image)
+        self._require_image_access(spec, image)
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
         addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
         mounts, notes = await self._volumes.ensure(spec)
@@ -361,7 +363,7 @@ class DockerProvider:
             addresses=addresses,
             publish_address=self._publish_address,
             mounts=mounts,
-        )
+        ) | clamp_image_health_check(image)
         for key in ("Entrypoint", "Cmd"):
             if body.get(key):
                 body[key] = await self._resolve_argv(spec.app, body[key])
@@ -386,8 +388,8 @@ class DockerProvider:
             async with self._lock(f"network of {app}"):
                 await self._networks.restore_addresses(app, used)
 
-    async def _require_image_access(self, spec: InstanceSpec) -> None:
-        if problem := find_image_access_problem(spec.app, spec.image, await self._engine.inspect_image(spec.image)):
+    def _require_image_access(self, spec: InstanceSpec, image: dict[str, Any] | None) -> None:
+        if problem := find_image_access_problem(spec.app, spec.image, image):
             raise ProviderRefused(
                 f"{spec.component} cannot use its image: {problem}",
                 where=f"{spec.component}.image",

@@ -45,7 +45,8 @@ class ProberHarness:
     def __init__(self, harness: MemoryHarness, store: SqlStore) -> None:
         self.store = store
         self.gateway = StubGateway()
-        self.provider = MemoryProvider(faults=self._count)
+        self.provider = MemoryProvider(faults=self._count, pause=self._hang)
+        self.hanging: set[str] = set()
         names = ("one", "two", "three")
         self.one, self.two, self.three = (instance_spec(harness, component=name, health=CHECK) for name in names)
         self.probes: Counter[str] = Counter()
@@ -69,6 +70,10 @@ class ProberHarness:
         async with asyncio.timeout(WITHIN_S):
             for _ in range(count):
                 await self.gateway.queries.get()
+
+    async def _hang(self, operation: str, name: str) -> None:
+        if operation == "probe" and name in self.hanging:
+            await asyncio.Event().wait()
 
     def _count(self, operation: str, name: str) -> None:
         if operation == "probe":
@@ -126,6 +131,16 @@ async def test_probes_all_instances_when_gateway_is_down(probing: ProberHarness)
             await probing.wait_rounds(1)
     assert probing.unhealthy == [probing.two.name]
     assert probing.probes[probing.one.name] > 0
+
+
+async def test_hanging_check_does_not_delay_other_instances(probing: ProberHarness) -> None:
+    probing.hanging.add(probing.one.name)
+    await probing.wait_rounds()
+    probing.provider.break_readiness(probing.two.name)
+    async with asyncio.timeout(WITHIN_S):
+        while not probing.unhealthy:
+            await probing.wait_rounds(1)
+    assert probing.unhealthy == [probing.two.name]
 
 
 async def test_probes_instance_from_start_event_until_exit(probing: ProberHarness) -> None:
