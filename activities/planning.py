@@ -231,6 +231,7 @@ class PlanningActivities:
                 reseed=prepare.compensation or prepare.deployment.epoch > snapshot.last_successful_epoch + 1,
                 scope=scope,
                 unreachable=snapshot.unreachable,
+                restart=() if prepare.compensation else request.restart,
                 force_replace=find_components_with_stale_addresses(
                     snapshot.specs, (each.spec for each in desired), revision.components
                 ),

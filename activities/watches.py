@@ -95,7 +95,7 @@ class WatchActivities:
         """Restart an exited or unhealthy instance in place. Healthy and unwanted instances are ignored."""
         async with auto_heartbeat():
             spec = await self._store.instances.get_spec(target.instance)
-            if spec is None or (spec.kind == "job" and target.reason != "requested"):
+            if spec is None or spec.kind == "job":
                 return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             try:
@@ -251,28 +251,6 @@ class WatchActivities:
         """Return the sorted names of the applications that have instances on the provider."""
         return sorted({i.app for i in await self._store.instances.list(provider_id=provider_id)})
 
-    @activity.defn
-    async def list_restart_targets(self, app: str, component: str) -> list[RestartInput]:
-        """Return the running instances of the application, or of `component` if it is not empty.
-
-        Raises:
-            NotFound: No such instance is running.
-        """
-        found = [
-            RestartInput(
-                app=app, component=i.component, instance=i.name, provider_id=i.provider_id, reason="requested"
-            )
-            for i in await self._store.instances.list(app=app)
-            if component in ("", i.component) and i.state == "running"
-        ]
-        if not found:
-            raise NotFound(
-                f"{app}{' ' + component if component else ''} has no running instances.",
-                where=component or app,
-                hint=f"Check `iarnet status {app}`, or run `iarnet start {app}`.",
-            )
-        return found
-
     async def _add_event(self, app: str, component: str, instance: str, kind: str, message: str) -> None:
         await self._store.events.add(
             AppEvent(time=self._clock(), app=app, component=component, instance=instance, kind=kind, message=message)
@@ -302,7 +280,7 @@ def _requester_id() -> str:
 
 async def _is_healthy(target: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
     """Check whether the instance is healthy now. The event that triggered the restart may be stale."""
-    if instance.state != "running" or target.reason == "requested":
+    if instance.state != "running":
         return False
     if target.reason == "died":
         return True
@@ -310,8 +288,6 @@ async def _is_healthy(target: RestartInput, instance: Instance, provider: Provid
 
 
 def _restart_reason(target: RestartInput, before: Instance) -> str:
-    if target.reason == "requested":
-        return "requested by a user"
     if target.reason == "unhealthy":
         return "health check failed"
     return f"it {before.exit_description}"

@@ -403,7 +403,6 @@ def _create_activities(
             record_activities.finish_change,
             planning_activities.prepare_change,
             selection_activities.select_node,
-            watch_activities.list_restart_targets,
             watch_activities.mark_degraded,
             watch_activities.mark_recovered,
             watch_activities.start_change,

@@ -5,7 +5,7 @@ therefore needs no lock and never waits for a deployment. A change first places 
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
@@ -13,14 +13,13 @@ from functools import partial
 from temporalio import workflow
 from temporalio.exceptions import FailureError, is_cancelled_exception
 
-from activities.errors import to_application_error, to_deployment_failure
-from activities.options import LOOKUP_OPTIONS, RESTART_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, node_task_queue
+from activities.errors import to_deployment_failure
+from activities.options import RESTART_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, node_task_queue
 from activities.watches import WatchActivities
-from iarnet.errors import InstanceFailed
 from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
-from iarnet.models.workflow_io import ChangeRequest, RestartRequest
+from iarnet.models.workflow_io import ChangeRequest
 from workflows.runtime.interceptor import single_input_workflow_init
 from workflows.runtime.restart_budget import RestartBudgets
 from workflows.runtime.search_attributes import set_search_attributes
@@ -43,7 +42,6 @@ class HealthWatch:
     def __init__(self, state: HealthWatchState) -> None:
         self._app = state.app
         self._load_state(state)
-        self._requested_restarts: set[str] = set()
         self._ended = False
         # Set when a change starts after the `end` signal: the application will run again and needs watching.
         self._resumed = False
@@ -103,38 +101,6 @@ class HealthWatch:
         """Signal that the application was stopped or deleted."""
         self._ended, self._resumed = True, False
 
-    @workflow.update
-    async def restart(self, request: RestartRequest) -> int:
-        """Restart instances in place, one replica of each component at a time, and return their number.
-
-        Raises:
-            ApplicationError: Of type `InstanceFailed`, if an instance does not become healthy again.
-        """
-        targets = await workflow.execute_activity_method(
-            WatchActivities.list_restart_targets,
-            args=[self._app, request.component],
-            task_queue=SHARED_TASK_QUEUE,
-            **LOOKUP_OPTIONS,
-        )
-        # The exit caused by a requested restart must not trigger another restart.
-        requested = {target.instance for target in targets} - self._requested_restarts
-        self._requested_restarts |= requested
-        groups = _group_by_component(targets)
-        try:
-            results = await asyncio.gather(*(self._restart_replicas(replicas) for replicas in groups))
-        finally:
-            self._requested_restarts -= requested
-        failed = [each for each in results if each]
-        if failed:
-            raise to_application_error(
-                InstanceFailed(
-                    f"{', '.join(target.instance for target, _ in failed)} failed to restart: {failed[0][1]}",
-                    component=failed[0][0].component,
-                    hint=f"iarnet logs {self._app}",
-                )
-            )
-        return len(targets)
-
     @workflow.query
     def state(self) -> HealthWatchState:
         """Return the holds, restart history and pending events."""
@@ -162,7 +128,7 @@ class HealthWatch:
 
     def _actionable_events(self) -> list[ProviderEvent]:
         held = self._held_components()
-        busy = self._tasks.keys() | self._requested_restarts
+        busy = self._tasks.keys()
         return [e for name, e in self._pending.items() if name not in busy and e.instance.component not in held]
 
     def _held_components(self) -> set[str]:
@@ -291,17 +257,6 @@ class HealthWatch:
                 WatchActivities.mark_recovered, self._app, task_queue=SHARED_TASK_QUEUE, **WATCH_OPTIONS
             )
 
-    async def _restart_replicas(self, targets: Sequence[RestartInput]) -> tuple[RestartInput, str] | None:
-        """Restart replicas one by one and return the first failure with its reason.
-
-        The remaining replicas are left alone, because they may be the only ones still serving.
-        """
-        for target in targets:
-            result = await self._restart(target)
-            if result.outcome == "failed":
-                return target, result.detail
-        return None
-
     async def _restart(self, target: RestartInput) -> RestartResult:
         """Restart one instance. An unreachable provider counts as a failed restart."""
         try:
@@ -394,12 +349,6 @@ class HealthWatch:
         if restarts.crash_looping:
             return "❌ crash loop"
         return "⏳ restarting" if restarts.instance in self._tasks else "✅ restarted"
-
-
-def _group_by_component(targets: Sequence[RestartInput]) -> list[list[RestartInput]]:
-    """Group restart targets by component."""
-    components = dict.fromkeys(target.component for target in targets)
-    return [[target for target in targets if target.component == name] for name in components]
 
 
 def _restart_input(app: str, event: ProviderEvent) -> RestartInput:

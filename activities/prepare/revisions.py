@@ -1,7 +1,7 @@
 """Resolution of a change's target: an existing revision, or a new one from the latest source and overrides."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from activities.prepare.volumes import VolumeResolver
 from iarnet.analysis_service.base import Analyzer
@@ -87,6 +87,34 @@ class RevisionResolver:
 
         The revision and the overrides are stored by `save_target`, once the request is accepted.
         """
+        target = await self._resolve_requested(prepare)
+        if prepare.request.restart and not prepare.compensation:
+            return await self._prepare_restart(target, prepare.request.restart)
+        return target
+
+    async def discard_target(self, target: TargetRevision) -> None:
+        """Delete the secrets that were generated for a refused request. No instance has used them."""
+        for name in target.generated_secrets:
+            # Deleting a secret also deletes those below it, which may be older.
+            if set(await self._secrets.names(name)) <= set(target.generated_secrets):
+                await self._secrets.delete(name)
+
+    async def save_target(self, target: TargetRevision, request: ChangeRequest) -> None:
+        """Store the revision and the overrides of an accepted request."""
+        if target.has_overrides:
+            await self._save_overrides(request)
+        if target.is_new:
+            await self._store.revisions.save(target.revision)
+            fault_injection.crash_if_fault_armed("revision.saved")
+
+    async def resolve_latest(self, name: str) -> Revision:
+        """Return the latest revision or, if there is none, build and validate the first one without storing it."""
+        if latest := await self._latest_stored(name):
+            return latest
+        app = await self._store.apps.get(name)
+        return _validate(await self._build_revision(app, "", app.settings, None))
+
+    async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
         request = prepare.request
         app = await self._store.apps.get(request.app)
         if request.revision is not None and request.cause in _STARTING_CAUSES:
@@ -118,34 +146,30 @@ class RevisionResolver:
         notes = await self._volumes.review_changes(prepare, revision, running)
         # First, because the revision records their versions.
         generated = () if prepare.dry_run else await self._ensure_secrets(revision)
-        revision, is_new = await self._assign_number(await self._with_secret_versions(revision))
+        deployed = {c.name for c in revision.components} - revision.skipped_components.keys()
+        revision, is_new = await self._assign_number(await self._with_secret_versions(revision, deployed))
         notes += await self._list_analysis_notes(app, revision) if request.revision is None else ()
         builds = await self._build_requests(app, revision)
         return TargetRevision(
             revision, builds, is_new=is_new, has_overrides=True, generated_secrets=generated, notes=notes
         )
 
-    async def discard_target(self, target: TargetRevision) -> None:
-        """Delete the secrets that were generated for a refused request. No instance has used them."""
-        for name in target.generated_secrets:
-            # Deleting a secret also deletes those below it, which may be older.
-            if set(await self._secrets.names(name)) <= set(target.generated_secrets):
-                await self._secrets.delete(name)
-
-    async def save_target(self, target: TargetRevision, request: ChangeRequest) -> None:
-        """Store the revision and the overrides of an accepted request."""
-        if target.has_overrides:
-            await self._save_overrides(request)
-        if target.is_new:
-            await self._store.revisions.save(target.revision)
-            fault_injection.crash_if_fault_armed("revision.saved")
-
-    async def resolve_latest(self, name: str) -> Revision:
-        """Return the latest revision or, if there is none, build and validate the first one without storing it."""
-        if latest := await self._latest_stored(name):
-            return latest
-        app = await self._store.apps.get(name)
-        return _validate(await self._build_revision(app, "", app.settings, None))
+    async def _prepare_restart(self, target: TargetRevision, names: Collection[str]) -> TargetRevision:
+        """Give the target a new number, so that new instances can start next to the old ones, and current secrets."""
+        revision = target.revision
+        for name in names:
+            if revision.get_component(name) is None:
+                raise NotFound(
+                    f"Revision {revision.number} of {revision.app} has no component {name!r}.",
+                    where=name,
+                    hint=f"Available components: {', '.join(c.name for c in revision.components)}.",
+                )
+        revision = await self._with_secret_versions(
+            revision if target.is_new else await self._renumber(revision), names
+        )
+        in_use = {i.image for i in await self._store.instances.list(app=revision.app) if i.state == "running"}
+        builds = {name: build for name, build in target.builds.items() if build.image not in in_use}
+        return replace(target, revision=revision, builds=builds, deferred_overrides=(), is_new=True)
 
     async def _list_analysis_notes(self, app: App, revision: Revision) -> tuple[str, ...]:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
@@ -194,10 +218,10 @@ class RevisionResolver:
         merged = build_partial_revision(new, selected, old.model_copy(update={"components": varied}))
         return merged.model_copy(update={"settings": overrides})
 
-    async def _with_secret_versions(self, revision: Revision) -> Revision:
-        """Record the current version of each secret. Skipped components keep the versions that they run with."""
+    async def _with_secret_versions(self, revision: Revision, components: Collection[str]) -> Revision:
+        """Record the current version of each secret of `components`. Others keep the versions that they run with."""
         versions = dict(revision.secret_versions)
-        deployed = [c for c in revision.components if c.secret_names and c.name not in revision.skipped_components]
+        deployed = [c for c in revision.components if c.secret_names and c.name in components]
         current = {
             name: await self._secrets.get_version(name) for name in {n for c in deployed for n in c.secret_names}
         }
@@ -219,9 +243,12 @@ class RevisionResolver:
             await self._store.apps.set_overrides(request.app, merged)
 
     async def _renumber(self, revision: Revision) -> Revision:
-        """Copy the revision under a new number, because unreachable instances still hold the old names."""
+        """Copy the revision under a new number, because existing instances still hold the old names."""
         latest = await self._latest_stored(revision.app) or revision
-        return revision.model_copy(update={"number": latest.number + 1, "created_at": self._clock()})
+        original = revision.copy_of or revision.number
+        return revision.model_copy(
+            update={"number": latest.number + 1, "copy_of": original, "created_at": self._clock()}
+        )
 
     async def _has_unreachable_instances(self, revision: Revision) -> bool:
         """Check whether instances of the revision may still run on an unreachable provider."""
@@ -377,5 +404,5 @@ def _check_observed_conflicts(app: str, overrides: AppOverrides, observed: Mappi
 
 
 def _is_equivalent(a: Revision, b: Revision) -> bool:
-    ignored = {"number", "created_at", "commit", "tree"}
+    ignored = {"number", "copy_of", "created_at", "commit", "tree"}
     return a.tree == b.tree and a.model_dump(exclude=ignored) == b.model_dump(exclude=ignored)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-_CHANGES = ("deploy", "stop", "start", "retry", "rollback", "scale", "delete")
+_CHANGES = ("deploy", "stop", "start", "retry", "rollback", "scale", "restart", "delete")
 # By operation ID: the path parameter that identifies the created resource, and the response field that holds it.
 _RESOURCE_IDS = {
     "createApp": ("app", "app"),

@@ -37,7 +37,8 @@ from iarnet.models.app import App, Revision
 from iarnet.models.base import AppName
 from iarnet.models.deployment import Deployment
 from iarnet.models.plan import Plan
-from iarnet.models.workflow_io import ChangeRequest, RestartRequest
+from iarnet.models.workflow_io import ChangeRequest
+from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.planning.retry_request import INVALID_INPUT_CODES, build_retry_request, trim_request_for_retry
 from iarnet.store.base import Store
 
@@ -205,22 +206,36 @@ async def scale_app(
 @router.post(
     "/restart",
     operation_id="restartApp",
-    summary="Restart instances in place",
+    summary="Restart an application or component",
     status_code=202,
-    responses=error_responses(NotFound, Conflict, PrerequisiteMissing),
+    responses=error_responses(NotFound, ChangeInProgress, Conflict, PrerequisiteMissing),
     dependencies=[require("app.operate", "app")],
 )
 async def restart_app(
     app: AppName, context: ContextDep, starter: StarterDep, response: Response, body: RestartBody = RestartBody()
 ) -> RunAccepted:
-    """Restart the running instances of an application, or of one component."""
+    """Start replacing the instances of the running revision, without a fetch or a build. Jobs do not run again."""
     revision = await _require_revision(context.store, app)
     if body.component:
         check_component_exists(revision, body.component)
-    instances = await context.store.instances.list(app=app)
-    if not any(i.state == "running" and body.component in (None, i.component) for i in instances):
+    existing = {instance.component for instance in await context.store.instances.list(app=app)}
+    names = tuple(
+        c.name
+        for c in revision.components
+        if c.kind != "job" and c.name in existing and body.component in (None, c.name)
+    )
+    if not names:
         raise not_running_error(app, body.component or "")
-    return _with_location(response, await starter.restart(app, RestartRequest(component=body.component or "")))
+    await _check_restartable(context.store, app)
+    request = ChangeRequest(
+        app=app,
+        cause="restart",
+        fetch=False,
+        revision=revision.number,
+        components=names if body.component else (),
+        restart=names,
+    )
+    return _with_location(response, await starter.change("DeployApp", request))
 
 
 @router.post(
@@ -255,6 +270,25 @@ async def _build_deploy_request(
         app=app, commit=commit, **body.model_dump(exclude={"commit", *VariablesBody.model_fields})
     )
     return variables.add_to(request), variables
+
+
+async def _check_restartable(store: Store, name: str) -> None:
+    """Refuse to restart a partly deployed application, because that would complete or revert its deployment."""
+    app = await store.apps.get(name)
+    if app.status in CHANGING_STATUSES:
+        return  # refused by the lock, with a link to the change
+    if not app.revision or _is_failed_deployment_held(app, await store.deployments.list(name)):
+        rollback = f", or revert it with `iarnet rollback {name}`" if app.revision else ""
+        raise Conflict(
+            f"Application {name!r} can't be restarted, because its last deployment failed and is incomplete.",
+            where=name,
+            hint=f"Complete it with `iarnet retry {name}`{rollback}.",
+        )
+
+
+def _is_failed_deployment_held(app: App, newest_first: Iterable[Deployment]) -> bool:
+    last = next((d for d in newest_first if d.revision), None)
+    return last is not None and last.status == "failed" and last.revision != app.revision
 
 
 def _check_retryable(app: str, previous: ChangeRequest | None) -> None:
@@ -322,13 +356,15 @@ async def _default_rollback_revision(store: Store, app: App) -> int:
     """Return the default rollback target.
 
     That is the current revision if a failed deployment is being held, otherwise the last successful revision before
-    it.
+    it. A revision that a restart or a migration created counts as its original.
     """
     changes = [d for d in await store.deployments.list(app.name) if d.revision]
-    if app.revision and changes and changes[0].status == "failed" and changes[0].revision != app.revision:
+    if app.revision and _is_failed_deployment_held(app, changes):
         return app.revision
     succeeded = [d for d in changes if d.status == "succeeded"]
     current = app.revision or (succeeded[0].revision if succeeded else 0)
+    if (revision := await store.revisions.get(app.name, current)) and revision.copy_of:
+        current = revision.copy_of
     earlier = next((d.revision for d in succeeded if d.revision < current), None)
     if earlier is None:
         raise Conflict(

@@ -1,4 +1,4 @@
-"""Starts, updates and cancels workflows. They are referenced by type name, so any worker may run them."""
+"""Starts and cancels workflows. They are referenced by type name, so any worker may run them."""
 
 import asyncio
 import secrets
@@ -13,7 +13,6 @@ from temporalio.client import (
     WorkflowExecutionStatus,
     WorkflowFailureError,
     WorkflowHandle,
-    WorkflowUpdateStage,
 )
 from temporalio.common import (
     SearchAttributeKey,
@@ -33,7 +32,6 @@ from iarnet.models.workflow_io import (
     AnalyzeRequest,
     ChangeRequest,
     ImportRequest,
-    RestartRequest,
     StartedWorkflow,
 )
 from iarnet.runtime import fault_injection
@@ -134,19 +132,6 @@ class WorkflowStarter:
             rpc_timeout=RPC_TIMEOUT,
         )
         return self._accepted(handle.id, handle.result_run_id or "")
-
-    async def restart(self, app: str, request: RestartRequest) -> RunAccepted:
-        """Request a restart and return once the health watch accepts it. Raises `Conflict` if none runs."""
-        handle = self.client.get_workflow_handle(f"watch.{app}")
-        try:
-            update = await handle.start_update(
-                "restart", request, wait_for_stage=WorkflowUpdateStage.ACCEPTED, rpc_timeout=RPC_TIMEOUT
-            )
-        except RPCError as error:
-            if error.status != RPCStatusCode.NOT_FOUND:
-                raise
-            raise Conflict(f"Application {app!r} is not running.", where=app, hint=f"iarnet start {app}") from error
-        return self._accepted(update.workflow_id, update.workflow_run_id or "")
 
     async def cancel(self, app: str) -> RunAccepted:
         """Cancel the running change, which then rolls back. Raises `Conflict` if there is none."""

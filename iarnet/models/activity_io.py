@@ -125,11 +125,11 @@ class FollowProviderInput(Value):
     cursor: int = 0
 
 
-RestartReason = Literal["died", "unhealthy", "requested"]
+RestartReason = Literal["died", "unhealthy"]
 
 
 class RestartInput(Value):
-    """Input for restarting an instance in place: it exited, is unhealthy, or a user requested it."""
+    """Input for restarting an instance in place: it exited or is unhealthy."""
 
     app: AppName
     component: str

@@ -53,7 +53,8 @@ class Revision(Value):
     `number` starts at 1. `images` maps each component to its image. `subdir` is the application's directory in
     `tree`. `skipped_components` maps each component that a partial deployment left out to the tree it is still built
     from; an empty value means that the component is not deployed. `secret_versions` maps each component that uses
-    secrets to their versions by name, so rotating a secret leads to a new revision.
+    secrets to their versions by name, so rotating a secret leads to a new revision. `copy_of` is the number of the
+    original revision if a restart or a migration created this one only to get new instance names.
     """
 
     app: AppName
@@ -67,6 +68,7 @@ class Revision(Value):
     settings: AppOverrides = AppOverrides()
     skipped_components: dict[str, str] = {}
     secret_versions: dict[str, dict[str, str]] = {}
+    copy_of: int | None = None
     created_at: Timestamp
 
     def get_tree(self, component: str) -> str:

@@ -13,7 +13,18 @@ WARNING_PREFIX = "warning: "
 """Starts a note that reports a risk."""
 
 ChangeCause = Literal[
-    "deploy", "heal", "scale", "migrate", "rollback", "retry", "recover", "stop", "start", "delete", "configure"
+    "deploy",
+    "heal",
+    "scale",
+    "migrate",
+    "rollback",
+    "retry",
+    "recover",
+    "stop",
+    "start",
+    "restart",
+    "delete",
+    "configure",
 ]
 OperationKind = Literal["build", "pull", "serve", "deploy", "ready", "commit", "remove", "release"]
 

@@ -76,7 +76,8 @@ class ChangeRequest(WorkflowRequest):
     deployment to these components and their dependencies. `settings`, `secrets` and `observed` are merged into the
     app's overrides; an empty value removes an override unless its key is in `empty_settings`. The `on_failure` policy
     `auto` means `rollback` if an older revision is running, and `hold` otherwise. `orphan_volumes` confirms that the
-    deployment may leave data behind.
+    deployment may leave data behind. `restart` names components whose instances are replaced even if they are
+    unchanged; they get the current values of their secrets.
     """
 
     app: AppName
@@ -86,6 +87,7 @@ class ChangeRequest(WorkflowRequest):
     commit: str = ""
     revision: int | None = None
     components: tuple[str, ...] = ()
+    restart: tuple[str, ...] = ()
     settings: dict[str, str] = {}
     secrets: dict[str, str] = {}
     empty_settings: tuple[str, ...] = ()
@@ -130,12 +132,6 @@ class StartedWorkflow(Value):
     workflow_id: str
     run_id: str
     url: str = ""
-
-
-class RestartRequest(WorkflowRequest):
-    """A request to restart one component in place, or all components if `component` is empty."""
-
-    component: str = ""
 
 
 class ReplayReport(Value):

@@ -40,6 +40,7 @@ class InstanceDiffInput:
         scope: Components that may be changed; None means all.
         unreachable: Providers that must not be called.
         force_replace: Components to replace even if unchanged, for example because a dependency's address changed.
+        restart: Components to replace because a user requested it.
         rolling_back: The existing instances belong to a failed release, so each component reverts as early as it can.
         last_successful_epoch: Epoch of the last successful change. Newer instances may never have become ready.
         suspended: Instances that get no traffic until they are healthy again.
@@ -54,6 +55,7 @@ class InstanceDiffInput:
     scope: Collection[str] | None = None
     unreachable: Collection[str] = ()
     force_replace: Collection[str] = ()
+    restart: Collection[str] = ()
     rolling_back: bool = False
     last_successful_epoch: int = 0
     suspended: Collection[str] = ()
@@ -75,7 +77,7 @@ def diff_instances(state: InstanceDiffInput) -> tuple[tuple[Operation, ...], tup
     cannot coexist (a writable volume, the same host port, the same name), the old one is removed first, as late as
     possible.
     """
-    state = replace(state, force_replace={*state.force_replace, *_left_with_only_suspended(state)})
+    state = replace(state, force_replace={*state.force_replace, *state.restart, *_left_with_only_suspended(state)})
     state = replace(state, desired=[_reuse_unconfirmed_name(desired, state) for desired in state.desired])
     state = replace(state, desired=_add_predecessors(state))
     kept = _kept_instances(state)
@@ -173,9 +175,15 @@ def _can_keep(instance: Instance, desired: DesiredInstance, state: InstanceDiffI
 
 
 def _find_match(desired: DesiredInstance, state: InstanceDiffInput) -> Instance | None:
-    """Return the best matching existing instance. Prefer one that is not lost, then one with the desired name."""
+    """Return the best matching existing instance.
+
+    Prefer one that is not lost, then one with the desired name, then one that is known to have become ready: after a
+    failed restart, the old and the new instance both match.
+    """
     found = [instance for instance in state.actual if _matches(desired, instance, state.force_replace)]
-    return min(found, key=lambda i: (i.state == "lost", i.name != desired.spec.name), default=None)
+    return min(
+        found, key=lambda i: (i.state == "lost", i.name != desired.spec.name, not _can_keep(i, state)), default=None
+    )
 
 
 def _matches(desired: DesiredInstance, instance: Instance, force_replace: Collection[str]) -> bool:
@@ -426,6 +434,8 @@ def _deploy_reason(desired: DesiredInstance, old: Sequence[Instance], state: Ins
     before = [i for i in old if i.component == spec.component and i.replica == spec.replica]
     if not before:
         return "new"
+    if spec.component in state.restart:
+        return "restart requested"
     if before[0].state != "running":
         return f"was {before[0].state}"
     if before[0].spec_hash != spec.spec_hash:

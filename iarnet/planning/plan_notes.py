@@ -60,6 +60,11 @@ def downtime_notes(operations: Sequence[Operation]) -> list[str]:
         (
             f"{op.component}: {_describe_old_instance(op, removed)} stops before the new one starts, "
             "because they cannot run at the same time"
+            + (
+                "; the gateway holds new requests for about 30 s"
+                if op.spec and op.component in op.spec.gateway_hosts
+                else ""
+            )
         )
         for op in operations
         if op.kind == "deploy" and not removed.keys().isdisjoint(op.after)

@@ -38,7 +38,7 @@ def _without_overrides(request: ChangeRequest) -> ChangeRequest:
 def build_retry_request(
     previous: ChangeRequest, retry: ChangeRequest, superseded: Collection[str] = ()
 ) -> ChangeRequest:
-    """Return `retry` completed with the revision, components, overrides and failure policy of `previous`.
+    """Return `retry` completed with the revision, components, restarts, overrides and failure policy of `previous`.
 
     A component for which the retry sets an override is added to the selected components. Overrides in
     `superseded` were stored after `previous`, and are not repeated.
@@ -54,6 +54,7 @@ def build_retry_request(
             "revision": previous.revision,
             "commit": "" if retry.fetch else previous.commit,
             "empty_settings": (*(k for k in previous.empty_settings if k not in overridden), *retry.empty_settings),
+            "restart": previous.restart,
             "components": tuple(dict.fromkeys((*previous.components, *components))) if previous.components else (),
             "settings": merge(previous.settings, retry.settings),
             "secrets": merge(previous.secrets, retry.secrets),

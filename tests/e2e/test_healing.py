@@ -4,7 +4,6 @@ import io
 import signal
 import tarfile
 from collections.abc import Iterator
-from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -222,30 +221,3 @@ def test_pruned_job_is_not_rerun(running: NodeProcess, repositories: Path, engin
     running.ok("deploy", "pruned")
     assert find_container(engine, "iarnet-pruned-seed-r1-0") == ""
     assert running.instances("pruned") == before
-
-
-@pytest.mark.slow
-def test_manual_restart_keeps_container(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
-    before = deploy(running, repositories, "cared", server(), worker("other"))
-    web, other = started_at(engine, "iarnet-cared-web-r1-0"), started_at(engine, "iarnet-cared-other-r1-0")
-    running.ok("restart", "cared", "web")
-    wait_for_restart(engine, "iarnet-cared-web-r1-0", web)
-    assert started_at(engine, "iarnet-cared-other-r1-0") == other
-    until(lambda: len(events_of_kind(running, "cared", "instance.restarted")) == 1, "the event is recorded")
-
-    running.ok("restart", "cared")
-    wait_for_restart(engine, "iarnet-cared-other-r1-0", other)
-    until(lambda: len(events_of_kind(running, "cared", "instance.restarted")) == 3, "both were restarted, each once")
-    assert running.instances("cared") == before
-    assert running.cli("restart", "cared", "nothing").code == 4
-
-
-@pytest.mark.slow
-def test_restarts_replicas_one_at_a_time(running: NodeProcess, repositories: Path, engine: docker.APIClient) -> None:
-    deploy(running, repositories, "rows", server(replicas="3"))
-    names = [f"iarnet-rows-web-r1-{replica}" for replica in range(3)]
-    running.ok("restart", "rows")
-    until(lambda: len(events_of_kind(running, "rows", "instance.restarted")) == 3, "all were restarted")
-    states = [engine.inspect_container(find_container(engine, name))["State"] for name in names]
-    absences = sorted((state["FinishedAt"], state["StartedAt"]) for state in states)
-    assert all(back < gone for (_, back), (gone, _) in pairwise(absences)), absences

@@ -139,8 +139,8 @@ def test_forced_kill_is_an_event_and_a_note(running: NodeProcess, repositories: 
     def count_kills() -> int:
         return running.ok("events", app).out.count("was killed because it did not exit within 1 s")
 
-    running.ok("restart", app, "stubborn")
-    until(lambda: count_kills() == 1, "the restart reports the kill")
+    assert running.ok("restart", app, "stubborn").out.count("was killed") == 1
+    assert count_kills() == 1
     output = running.ok("stop", app).out
     assert output.count("was killed") == 1
     assert "stubborn.stop_grace_period" in output

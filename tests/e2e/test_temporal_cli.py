@@ -113,14 +113,6 @@ def test_application_life_cycle(running: NodeProcess, repositories: Path, docker
     assert [each["component"] for each in selected["assignments"]] == ["web"]
     before = running.instances("hand")
 
-    restarted = running.temporal(
-        *("workflow", "update", "execute", "--name", "restart", "--workflow-id", "watch.hand"),
-        *json_input({"component": "web"}),
-        *("-o", "json"),
-    )
-    assert restarted.json["result"] == 1, restarted.err
-    assert running.instances("hand") == before, "in place"
-
     again = run(running, "DeployApp", "change.hand", {"app": "hand", "cause": "retry"})
     assert again["deployment_id"] == "hand.2", "the same ID again is a change of its own"
     assert running.instances("hand") == before
@@ -130,6 +122,8 @@ def test_application_life_cycle(running: NodeProcess, repositories: Path, docker
     assert running.instances("hand") == {}
     assert running.api("GET", "/api/v1/apps/hand").json()["status"] == "stopped"
     assert run(running, "DeployApp", "change.hand", {"app": "hand", "fetch": False})["revision"] == 1
+    run(running, "DeployApp", "change.hand", {"app": "hand", "cause": "restart", "revision": 1, "restart": ["web"]})
+    assert list(running.instances("hand")) == ["iarnet-hand-web-r2-0"]
 
     run(running, "DeleteApp", "change.hand", {"app": "hand", "keep_data": False})
     assert list_engine_objects(docker_url, "hand") == []

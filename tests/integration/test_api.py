@@ -45,7 +45,6 @@ from iarnet.models.workflow_io import (
     ImportAppResult,
     ImportRequest,
     ReplayReport,
-    RestartRequest,
 )
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
@@ -181,22 +180,6 @@ class DeleteApp(Change):
         return await self.change(request)
 
 
-@workflow.defn(name="HealthWatch")
-class HealthWatch:
-    def __init__(self) -> None:
-        self._restarted: list[str] = []
-
-    @workflow.run
-    async def run(self) -> list[str]:
-        await workflow.wait_condition(lambda: bool(self._restarted))
-        return self._restarted
-
-    @workflow.update
-    def restart(self, request: RestartRequest) -> int:
-        self._restarted.append(request.component)
-        return 1
-
-
 class SingleProviderRegistry:
     def __init__(self, memory: MemoryProvider) -> None:
         self.memory = memory
@@ -279,7 +262,7 @@ async def node(temporal: Client, tmp_path: Path) -> AsyncIterator[ServedApi]:
     worker = Worker(
         temporal,
         task_queue=QUEUE,
-        workflows=[ImportApp, AnalyzeApp, PlanChange, DeployApp, StopApp, DeleteApp, HealthWatch],
+        workflows=[ImportApp, AnalyzeApp, PlanChange, DeployApp, StopApp, DeleteApp],
         activities=[facts.import_source, facts.analyze_source, facts.begin, facts.finish],
         workflow_runner=UnsandboxedWorkflowRunner(),
     )
@@ -560,17 +543,16 @@ async def test_plan_returns_result_or_error(shop: ServedApi) -> None:
     assert (problem["code"], problem["where"], problem["hint"]) == ("NothingToRun", "/", "add a Dockerfile")
 
 
-async def test_restart_updates_health_watch(shop: ServedApi) -> None:
+async def test_restart_requests_a_change_of_the_running_revision(shop: ServedApi) -> None:
     problem = await shop.post(f"{V1}/apps/shop/restart", status=409)
     assert problem["code"] == "Conflict"
-    watch = await shop.temporal.start_workflow("HealthWatch", id="watch.shop", task_queue=QUEUE)
     problem = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"}, status=409)
     assert problem["detail"] == "Component shop/web is not running."
     await shop.store.instances.record_intent(builders.spec(), "memory")
     await shop.store.instances.record(await shop.memory.deploy(builders.spec()))
     run = await shop.post(f"{V1}/apps/shop/restart", {"component": "web"})
-    assert run["workflow_id"] == "watch.shop"
-    assert await watch.result() == ["web"]
+    selection = {"revision": 2, "components": ["web"], "restart": ["web"]}
+    assert await shop.finish_and_get_request(run) == {"app": "shop", "cause": "restart", "fetch": False} | selection
 
 
 async def test_compat_api_deploys_repository(node: ServedApi) -> None:

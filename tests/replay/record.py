@@ -5,7 +5,6 @@ under another name and use `workflow.patched` in the workflow.
 """
 
 import asyncio
-import json
 import socket
 import tempfile
 from dataclasses import dataclass
@@ -127,10 +126,6 @@ async def record(recorder: Recorder) -> None:
     await run("DeployApp-good", "DeployApp", "change.orchard", app | {"cause": "retry"})
     await run("SelectProviders-good", "SelectProviders", "select.orchard.2", app | {"reserve": True, "n": 2})
     await asyncio.to_thread(recorder.kill_container, "orchard", "data")
-    recorder.running.temporal(
-        *("workflow", "update", "execute", "--name", "restart", "--workflow-id", "watch.orchard"),
-        *("--input", json.dumps({"component": "web"})),
-    )
     await recorder.cycle_certificate("orchard", "orchard.localhost")
     await save_run("CertificateWatch-good", "certificate.orchard.localhost")
     await run("CertificateWatch-failed", "CertificateWatch", "certificate.other", {"host": "orchard.localhost"})

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from temporalio import activity
-from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle, WorkflowUpdateFailedError
+from temporalio.client import Client, WorkflowExecutionStatus, WorkflowHandle
 from temporalio.exceptions import ApplicationError
 from temporalio.worker import Worker
 
@@ -17,7 +17,7 @@ from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartR
 from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState, RestartHistory
-from iarnet.models.workflow_io import ChangeRequest, RestartRequest
+from iarnet.models.workflow_io import ChangeRequest
 from tests.e2e import harness
 from workers.sandbox import create_workflow_runner
 from workflows.registry import WORKFLOWS
@@ -50,15 +50,6 @@ class FakeWatchActivities:
     async def get_home_node(self, provider_id: str) -> str:
         self._may_refuse("get_home_node")
         return NODE
-
-    @activity.defn
-    async def list_restart_targets(self, app: str, component: str) -> list[RestartInput]:
-        """Two replicas each of `web` and `api`."""
-        names = [(name, f"shop-{name}-{replica}") for replica in (0, 1) for name in ("web", "api")]
-        return [
-            RestartInput(app=app, component=name, instance=instance, provider_id="memory", reason="requested")
-            for name, instance in names
-        ]
 
     @activity.defn
     async def restart_instance(self, target: RestartInput) -> RestartResult:
@@ -349,38 +340,6 @@ async def test_second_end_signal_stops_resumed_watch(client: Client) -> None:
         await handle.signal("end")
         restart.go.set()
         await asyncio.wait_for(handle.result(), 30)
-
-
-async def test_restarts_replicas_one_at_a_time(client: Client) -> None:
-    may_end = {f"shop-{name}-{replica}": asyncio.Event() for name in ("web", "api") for replica in (0, 1)}
-
-    async def slow(target: RestartInput) -> RestartResult:
-        await may_end[target.instance].wait()
-        return RestartResult(outcome="restarted")
-
-    fakes = FakeWatchActivities(slow)
-    async with run_watch(client, fakes) as handle:
-        update = asyncio.create_task(handle.execute_update("restart", RestartRequest(), result_type=int))
-        await until(lambda: len(fakes.restarted) == 2)
-        assert sorted(fakes.restarted) == ["shop-api-0", "shop-web-0"], "components restart concurrently"
-        may_end["shop-web-0"].set()
-        await until(lambda: len(fakes.restarted) == 3)
-        assert fakes.restarted[2] == "shop-web-1", "api-1 must wait for api-0"
-        for each in may_end.values():
-            each.set()
-        assert await asyncio.wait_for(update, 30) == 4
-
-
-async def test_rolling_restart_stops_at_first_failed_replica(client: Client) -> None:
-    async def broken(target: RestartInput) -> RestartResult:
-        return RestartResult(outcome="failed" if target.component == "web" else "restarted", detail="it is broken")
-
-    fakes = FakeWatchActivities(broken)
-    async with run_watch(client, fakes) as handle:
-        with pytest.raises(WorkflowUpdateFailedError) as refused:
-            await handle.execute_update("restart", RestartRequest())
-        assert "shop-web-0 failed to restart: it is broken" in str(refused.value.cause)
-    assert sorted(fakes.restarted) == ["shop-api-0", "shop-api-1", "shop-web-0"]
 
 
 async def test_ends_during_restart(client: Client) -> None:

@@ -182,12 +182,13 @@ def restart_app(
     component: Annotated[
         str | None, typer.Argument(metavar="COMPONENT", help="Defaults to all components.", show_default=False)
     ] = None,
+    detach: DetachOption = False,
 ) -> None:
-    """Restart an application or component in place."""
-    session = get_session(ctx)
-    run = session.client.post("apps", validate_app_name(app), "restart", body={"component": component})
-    target = f"{app}/{component}" if component else app
-    session.output.print_result(run, f"Restarting {target}. Check progress with `iarnet status {app}`.")
+    """Restart an application or component with a rolling update.
+
+    New instances of the running revision replace the old ones, and get the current values of their secrets.
+    """
+    _run_change(get_session(ctx), app, "restart", {"component": component}, detach=detach)
 
 
 def delete_app(
@@ -244,7 +245,7 @@ def report_outcome(session: CliSession, app: str, verb: str, run: dict[str, Any]
     try:
         outcome = follow_run(session, run)
     except IarnetError:
-        if verb not in ("stop", "delete", "env") and not session.output.json:
+        if verb not in ("stop", "restart", "delete", "env") and not session.output.json:
             _print_stored_overrides(session, app)
         raise
     if session.output.json:

@@ -25,7 +25,6 @@ from iarnet.models.workflow_io import (
     ChangeResult,
     ImportAppResult,
     ImportRequest,
-    RestartRequest,
 )
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -128,10 +127,6 @@ class HealthWatch:
     @workflow.run
     async def run(self) -> None:
         await workflow.wait_condition(lambda: False)
-
-    @workflow.update
-    def restart(self, request: RestartRequest) -> int:
-        return 1
 
 
 @workflow.defn(name="CertificateWatch", sandboxed=False)

@@ -7,11 +7,15 @@ from fastapi.sse import ServerSentEvent
 from api.streaming import sse
 from api.streaming.sse import merge_streams, sse_response
 from iarnet.errors import NotFound
-from iarnet.models.workflow_io import RestartRequest
+from iarnet.models.base import Value
+
+
+class Line(Value):
+    component: str
 
 
 def message(text: str) -> ServerSentEvent:
-    return ServerSentEvent(event="line", data=RestartRequest(component=text), id="7")
+    return ServerSentEvent(event="line", data=Line(component=text), id="7")
 
 
 async def body(messages: AsyncIterator[ServerSentEvent]) -> list[str]:
