@@ -12,6 +12,7 @@ from temporalio import activity
 
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
+from activities.instance_locks import InstanceLocks
 from activities.startup.failure_logs import attach_failure_logs
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import IarnetError, StaleEpoch
@@ -50,6 +51,8 @@ class InstanceActivities:
         self._gateways = gateways
         self._handling = handling
         self._clock = clock
+        self.removal_locks = InstanceLocks()
+        """Held while an instance is being removed, so that healing does not start it again."""
 
     @activity.defn
     async def serve_app(self, op_input: OperationInput) -> None:
@@ -124,7 +127,7 @@ class InstanceActivities:
         operation = op_input.operation
         provider = self._providers.get(operation.provider_id)
         gateway = self._gateways.get(operation.provider_id)
-        async with auto_heartbeat():
+        async with auto_heartbeat(), self.removal_locks.get(operation.instance):
             await self._check_epoch(op_input)
             found = await provider.inspect(operation.instance)
             if found and found.app != op_input.app:

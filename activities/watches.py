@@ -1,32 +1,29 @@
-"""Activities of `ProviderWatch` and `HealthWatch`: follow provider events, restart instances, start changes."""
+"""Activities of `ProviderWatch` and `HealthWatch`: follow provider events, report status, start changes."""
 
 from collections.abc import AsyncIterator
+from datetime import timedelta
 from typing import Any, Protocol
 
 from temporalio import activity
-from temporalio.client import Client, WorkflowExecutionStatus
+from temporalio.client import Client, WorkflowExecutionStatus, WorkflowQueryFailedError
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
-from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.reconcile import start_reconciliation
-from activities.startup.readiness import wait_for_instance
-from iarnet.errors import InstanceFailed, NotFound
-from iarnet.gateway.base import Gateways
+from iarnet.errors import NotFound
 from iarnet.models.access import ACTOR_MEMO_KEY, SYSTEM_ACTOR
-from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput, RestartResult
+from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, RestartInput
 from iarnet.models.app import App, AppEvent
-from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState
 from iarnet.models.workflow_io import ChangeRequest
-from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
-from iarnet.providers.base import Provider, Providers
-from iarnet.runtime import fault_injection
-from iarnet.secrets.base import SecretStore
+from iarnet.planning.drift import CHANGING_STATUSES
+from iarnet.providers.base import Providers
 from iarnet.store.base import Clock, Store
+
+_QUERY_TIMEOUT = timedelta(seconds=5)
 
 
 class ProviderEventSource(Protocol):
@@ -35,10 +32,6 @@ class ProviderEventSource(Protocol):
     def follow(self, provider_id: str, cursor: int) -> AsyncIterator[ProviderEventBatch]:
         """Yield the event batches after `cursor`, then new ones. Waits for a provider that is not attached yet."""
         ...
-
-    @property
-    def expect_events(self) -> ExpectEvents:
-        """Context manager factory that suppresses the events caused by our own operation on an instance."""
 
 
 class WatchActivities:
@@ -49,17 +42,13 @@ class WatchActivities:
         store: Store,
         providers: Providers,
         monitors: ProviderEventSource,
-        gateways: Gateways,
         client: Client,
-        secrets: SecretStore,
         clock: Clock,
     ) -> None:
         self._store = store
         self._providers = providers
         self._monitors = monitors
-        self._gateways = gateways
         self._client = client
-        self._secrets = secrets
         self._clock = clock
 
     @activity.defn
@@ -91,60 +80,11 @@ class WatchActivities:
             )
 
     @activity.defn
-    async def restart_instance(self, target: RestartInput) -> RestartResult:
-        """Restart an exited or unhealthy instance in place. Healthy and unwanted instances are ignored."""
-        async with auto_heartbeat():
-            spec = await self._store.instances.get_spec(target.instance)
-            if spec is None or spec.kind == "job":
-                return RestartResult(outcome="ignored")
-            provider = self._providers.get(target.provider_id)
-            try:
-                instance = await provider.inspect(target.instance)
-                if instance is None:
-                    return RestartResult(outcome="gone")
-                if await _is_healthy(target, instance, provider, spec):
-                    # An earlier attempt may have restarted it and crashed before these steps.
-                    await self._store.instances.record(instance)
-                    await self._gateways.get(target.provider_id).admit_endpoint(instance)
-                    return RestartResult(outcome="ignored")
-                await self._restart(provider, spec)
-            except NotFound:
-                return RestartResult(outcome="gone")
-            except InstanceFailed as error:
-                # The message includes the output of the instance's health check, which may contain secrets.
-                detail = self._secrets.redact(error.message)
-                await self._add_event(
-                    target.app, target.component, target.instance, "instance.restart-failed", detail
-                )
-                return RestartResult(outcome="failed", detail=detail)
-            await self._add_event(
-                target.app,
-                target.component,
-                target.instance,
-                "instance.restarted",
-                f"{target.component} was restarted: {_restart_reason(target, instance)}",
-            )
-            return RestartResult(outcome="restarted")
-
-    async def _restart(self, provider: Provider, spec: InstanceSpec) -> None:
-        """Restart the instance, and route no traffic to it until it is healthy again."""
-        gateway = self._gateways.get(provider.info.id)
-        await gateway.suspend_endpoint(spec.name)
-        fault_injection.crash_if_fault_armed("instance.suspended")
-        # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
-        async with self._monitors.expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
-            if await provider.stop(spec.name):
-                await record_forced_kill(self._store, spec, self._clock())
-            started = await provider.restart(spec.name)
-        fault_injection.crash_if_fault_armed("instance.restarted")
-        instance = await wait_for_instance(provider, spec, "healthy", started)
-        await self._store.instances.record(instance)
-        await gateway.admit_endpoint(instance)
-
-    @activity.defn
     async def mark_degraded(self, target: RestartInput) -> None:
-        """Mark the application as degraded and emit a crash-loop event for the instance."""
-        await self._store.apps.set_status(target.app, "degraded")
+        """Emit a crash-loop event, and mark the application as degraded unless a change is running."""
+        app = await self._store.apps.get(target.app)
+        if app.status not in CHANGING_STATUSES:
+            await self._store.apps.set_status(target.app, "degraded")
         await self._add_event(
             target.app,
             target.component,
@@ -214,6 +154,16 @@ class WatchActivities:
         return description.status == WorkflowExecutionStatus.RUNNING
 
     @activity.defn
+    async def is_instance_held(self, app: str, run_id: str, instance: str) -> bool:
+        """Return whether the given deployment run is starting or removing the instance, or does not respond."""
+        run = self._client.get_workflow_handle(f"change.{app}", run_id=run_id)
+        try:
+            return instance in await run.query("held_instances", rpc_timeout=_QUERY_TIMEOUT)
+        except (RPCError, WorkflowQueryFailedError) as error:
+            activity.logger.warning("query of change.%s failed: %s", app, error)
+            return True
+
+    @activity.defn
     async def ensure_watch(self, app: str, hold: AutoRestartHold | None = None) -> None:
         """Start the `watch.{app}` workflow unless it is running, and signal `hold` to it if given."""
         signal_args: dict[str, Any] = {"start_signal": "hold", "start_signal_args": [hold]} if hold else {}
@@ -276,18 +226,3 @@ def _requester_id() -> str:
         return ""
     info = activity.info()
     return f"{info.workflow_run_id}/{info.activity_id}"
-
-
-async def _is_healthy(target: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
-    """Check whether the instance is healthy now. The event that triggered the restart may be stale."""
-    if instance.state != "running":
-        return False
-    if target.reason == "died":
-        return True
-    return spec.health is None or (await provider.probe(instance.name, spec.health)).ready
-
-
-def _restart_reason(target: RestartInput, before: Instance) -> str:
-    if target.reason == "unhealthy":
-        return "health check failed"
-    return f"it {before.exit_description}"

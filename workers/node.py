@@ -23,6 +23,7 @@ from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
 from activities.input_claims import InputClaimActivities
+from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
@@ -191,9 +192,7 @@ async def _start_workers(
     Returns:
         The health watches, whose stale activities are still to be recovered.
     """
-    watch_activities = WatchActivities(
-        adapters.store, adapters.providers, adapters.monitors, adapters.gateways, client, adapters.secrets, utc_now
-    )
+    watch_activities = WatchActivities(adapters.store, adapters.providers, adapters.monitors, client, utc_now)
     for provider in extra_providers:
         await supervisor.attach_existing(provider)
     await stack.enter_async_context(supervisor.supervise())
@@ -374,6 +373,16 @@ def _create_activities(
     instance_activities = InstanceActivities(
         store, providers, adapters.builder, adapters.gateways, adapters.monitors.expect_events, utc_now
     )
+    recovery_activities = RecoveryActivities(
+        store,
+        providers,
+        adapters.builder,
+        adapters.gateways,
+        adapters.monitors.expect_events,
+        instance_activities.removal_locks,
+        secrets,
+        utc_now,
+    )
     build_activities = BuildActivities(store, adapters.builder, secrets)
     notify_domain_removed = partial(ensure_certificate_watch, client, changed=True)
     node_selector = (
@@ -407,6 +416,7 @@ def _create_activities(
             watch_activities.mark_recovered,
             watch_activities.start_change,
             watch_activities.is_change_running,
+            watch_activities.is_instance_held,
             watch_activities.ensure_watch,
             watch_activities.signal_health_watch,
             watch_activities.get_home_node,
@@ -427,7 +437,8 @@ def _create_activities(
             instance_activities.remove_instance,
             instance_activities.release_provider,
             BatchActivities(instance_activities, secrets).execute_batch,
-            watch_activities.restart_instance,
+            recovery_activities.restart_instance,
+            recovery_activities.verify_instances,
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
         ],

@@ -25,3 +25,8 @@ class DeployApp:
     def progress(self) -> DeploymentProgress:
         """Return the current step and the phase of each component."""
         return self._change.tracker.progress
+
+    @workflow.query
+    def held_instances(self) -> list[str]:
+        """Return the names of the instances that are being started or removed, which must not be healed."""
+        return sorted(self._change.held_instances)

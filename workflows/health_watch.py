@@ -1,7 +1,7 @@
 """The `HealthWatch` workflow. Workflow ID: `watch.{app}`. It runs while the application is deployed.
 
-Outside a change, only this workflow restarts instances, and only in place (same name, provider and spec). Healing
-therefore needs no lock and never waits for a deployment. A change first places a `hold` on the components it touches.
+It restarts instances in place (same name, provider and spec), so healing does not need the application's lock and
+does not wait for a deployment. It leaves alone only the instances that a change is starting or removing.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ from temporalio import workflow
 from temporalio.exceptions import FailureError, is_cancelled_exception
 
 from activities.errors import to_deployment_failure
+from activities.instance_recovery import RecoveryActivities
 from activities.options import RESTART_OPTIONS, SHARED_TASK_QUEUE, WATCH_OPTIONS, node_task_queue
 from activities.watches import WatchActivities
 from iarnet.models.activity_io import ProviderEventBatch, RestartInput, RestartResult
@@ -26,6 +27,7 @@ from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
 _HOLD_CHECK_INTERVAL_S = 30.0
+_HELD_INSTANCE_CHECK_INTERVAL_S = 5.0
 _CHANGE_RETRY_DELAY_S = 10.0
 _FAILURE_EVENTS = ("died", "oom", "unhealthy", "removed")
 # Task names. They contain a dot, so they cannot collide with restart tasks, which are named after instances.
@@ -85,7 +87,7 @@ class HealthWatch:
 
     @workflow.signal
     def hold(self, hold: AutoRestartHold) -> None:
-        """Acquire or release a change's hold on components. Held components are not restarted."""
+        """Acquire or release a change's hold. Held instances are not restarted."""
         if not hold.release:
             if self._ended and not self._resumed:
                 # The old state refers to instances that no longer exist.
@@ -127,12 +129,9 @@ class HealthWatch:
         )
 
     def _actionable_events(self) -> list[ProviderEvent]:
-        held = self._held_components()
-        busy = self._tasks.keys()
-        return [e for name, e in self._pending.items() if name not in busy and e.instance.component not in held]
-
-    def _held_components(self) -> set[str]:
-        return {component for hold in self._holds.values() for component in hold.components}
+        if any(hold.all_instances for hold in self._holds.values()):
+            return []
+        return [event for name, event in self._pending.items() if name not in self._tasks]
 
     def _can_start_change(self) -> bool:
         return (
@@ -190,6 +189,8 @@ class HealthWatch:
 
     async def _wait_for_restart(self, event: ProviderEvent) -> ProviderEvent | None:
         """Wait until the next restart is due. Return the instance's latest event, or None if the watch ended."""
+        if not await self._wait_for_release(event.instance.name):
+            return None
         delay_s = self._budgets.consume(event.instance.name, workflow.time())
         if delay_s is None:
             await self._report_crash_loop(_restart_input(self._app, event))
@@ -198,8 +199,26 @@ class HealthWatch:
             event = await self._back_off(event)
         elif delay_s:
             await asyncio.sleep(delay_s)
-        await workflow.wait_condition(lambda: event.instance.component not in self._held_components())
-        return event
+        return event if delay_s == 0 or await self._wait_for_release(event.instance.name) else None
+
+    async def _wait_for_release(self, name: str) -> bool:
+        """Wait until no change holds the instance. Return False if the watch has ended."""
+        while await self._is_held(name) and not self._ended:
+            with suppress(TimeoutError):
+                await workflow.wait_condition(lambda: not self._holds, timeout=_HELD_INSTANCE_CHECK_INTERVAL_S)
+        return not self._ended
+
+    async def _is_held(self, name: str) -> bool:
+        """Ask the running change about a failed instance. A signal per operation would slow every deployment."""
+        for hold in list(self._holds.values()):
+            if hold.all_instances or await workflow.execute_activity_method(
+                WatchActivities.is_instance_held,
+                args=[self._app, hold.run_id, name],
+                task_queue=SHARED_TASK_QUEUE,
+                **WATCH_OPTIONS,
+            ):
+                return True
+        return False
 
     async def _back_off(self, event: ProviderEvent) -> ProviderEvent:
         """Wait out the crash-loop backoff, or until a change resets the budget.
@@ -261,7 +280,7 @@ class HealthWatch:
         """Restart one instance. An unreachable provider counts as a failed restart."""
         try:
             return await workflow.execute_activity_method(
-                WatchActivities.restart_instance,
+                RecoveryActivities.restart_instance,
                 target,
                 task_queue=await self._provider_queue(target.provider_id),
                 summary=f"restart {target.instance}: {target.reason}",
@@ -336,8 +355,7 @@ class HealthWatch:
 
     def _render_details(self) -> str:
         """Render the workflow's current details as Markdown for the Temporal web UI."""
-        held = sorted(self._held_components())
-        lines = [f"Watching **{self._app}**" + (f"; held by a change: {', '.join(held)}" if held else ""), ""]
+        lines = [f"Watching **{self._app}**" + ("; a change is running" if self._holds else ""), ""]
         if self._unreachable:
             lines += [f"unreachable providers: {', '.join(sorted(self._unreachable))}", ""]
         if restarts := sorted(self._budgets, key=lambda r: r.instance):

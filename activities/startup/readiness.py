@@ -23,13 +23,18 @@ _SERVER_ERROR_TIMEOUT_S = 60.0
 
 
 async def wait_for_instance(
-    provider: Provider, spec: InstanceSpec, goal: DependencyCondition, started: Instance | None = None
+    provider: Provider,
+    spec: InstanceSpec,
+    goal: DependencyCondition,
+    started: Instance | None = None,
+    *,
+    restart_interrupted: bool = True,
 ) -> Instance:
     """Poll until the instance meets `goal`, and return it. `started` is its last known state.
 
     The polling interval grows, so that a fast start is noticed immediately and a slow one is cheap. An instance
-    without a health check is healthy after running for one second. An instance that was stopped externally is
-    restarted once, because an engine restart kills starting containers.
+    without a health check is healthy after running for one second. With `restart_interrupted`, an instance that was
+    stopped externally is restarted once, because an engine restart kills starting containers.
 
     Raises:
         InstanceExited: The instance exited or disappeared.
@@ -40,7 +45,7 @@ async def wait_for_instance(
     deadline = time.monotonic() + (_JOB_TIMEOUT_S if goal == "completed" else check.start_period_s)
     interval_s = _INITIAL_POLL_INTERVAL_S
     health = _StartupProbe(provider, spec, check)
-    instance, restarted = started, False
+    instance = started
     while True:
         # Skip the inspection if the last probe saw the instance running.
         if instance is None or goal == "completed" or instance.state != "running" or not health.last.running:
@@ -52,9 +57,9 @@ async def wait_for_instance(
                 hint=_retry_hint(spec),
             )
         if instance.state == "exited" and (goal != "completed" or instance.exit_code != 0):
-            if not instance.was_interrupted or restarted:
+            if not (instance.was_interrupted and restart_interrupted):
                 raise _exit_error(spec, instance, goal)
-            instance, restarted = await provider.deploy(spec), True
+            instance, restart_interrupted = await provider.deploy(spec), False
             continue
         if instance.state == "exited" or (goal == "started" and instance.state == "running"):
             return instance

@@ -138,6 +138,12 @@ class RestartInput(Value):
     reason: RestartReason
 
 
+class VerifyInstancesInput(Value):
+    """The instances that must run for a deployment to succeed, each as the input for restarting it."""
+
+    instances: tuple[RestartInput, ...]
+
+
 class RestartResult(Value):
     """Outcome of an in-place restart.
 

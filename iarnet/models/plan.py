@@ -63,12 +63,13 @@ class Operation(Value):
 
 
 class KeptInstance(Value):
-    """An instance that already matches the desired state."""
+    """An instance that already matches the desired state or, unless `in_scope`, that the change leaves out."""
 
     instance: str
     component: str
     provider_id: str
     reason: str = "unchanged"
+    in_scope: bool = True
 
 
 class IrreversibleEffect(Value):

@@ -10,13 +10,14 @@ from iarnet.models.workflow_io import ChangeRequest
 
 
 class AutoRestartHold(Value):
-    """A change's request to suspend automatic restarts of some components, or with `release` to resume them.
+    """A change's notice to the health watch that it is executing a plan or, with `release`, that it has ended.
 
-    Empty `components` means all components.
+    A stop or deletion holds `all_instances`. A deployment holds those that its `held_instances` query returns. Held
+    instances are not restarted.
     """
 
     run_id: str
-    components: tuple[str, ...] = ()
+    all_instances: bool = False
     release: bool = False
 
 

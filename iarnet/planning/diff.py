@@ -145,7 +145,7 @@ def _kept_instances(state: InstanceDiffInput) -> list[KeptInstance]:
     kept = []
     for instance in state.actual:
         if not _in_scope(state, instance.component):
-            kept.append(_to_kept(instance, "not part of this change"))
+            kept.append(_to_kept(instance, "not part of this change", in_scope=False))
         elif (instance.provider_id, instance.name) in staying:
             kept.append(_to_kept(instance, "unchanged"))
     return kept
@@ -182,7 +182,9 @@ def _find_match(desired: DesiredInstance, state: InstanceDiffInput) -> Instance 
     """
     found = [instance for instance in state.actual if _matches(desired, instance, state.force_replace)]
     return min(
-        found, key=lambda i: (i.state == "lost", i.name != desired.spec.name, not _can_keep(i, state)), default=None
+        found,
+        key=lambda i: (i.state == "lost", i.name != desired.spec.name, i.epoch > state.last_successful_epoch),
+        default=None,
     )
 
 
@@ -449,9 +451,13 @@ def _in_scope(state: InstanceDiffInput, component: str) -> bool:
     return state.scope is None or component in state.scope
 
 
-def _to_kept(instance: Instance, reason: str) -> KeptInstance:
+def _to_kept(instance: Instance, reason: str, *, in_scope: bool = True) -> KeptInstance:
     return KeptInstance(
-        instance=instance.name, component=instance.component, provider_id=instance.provider_id, reason=reason
+        instance=instance.name,
+        component=instance.component,
+        provider_id=instance.provider_id,
+        reason=reason,
+        in_scope=in_scope,
     )
 
 

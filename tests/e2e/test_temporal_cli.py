@@ -154,7 +154,8 @@ def test_change_can_be_queried_cancelled_and_restarted(
     assert [row["component"] for row in rows] == ["web"]
     waiting = start(running, "DeployApp", "change.calm", *json_input({"app": "calm"}), "--fail-existing")
     assert waiting.code != 0, "one change at a time"
-    assert query(running, "watch.calm", "state")["holds"][0]["components"] == ["web"]
+    assert len(query(running, "watch.calm", "state")["holds"]) == 1
+    until(lambda: query(running, "change.calm", "held_instances") == ["iarnet-calm-web-r1-0"], "web is held")
 
     assert running.temporal("workflow", "cancel", "--workflow-id", "change.calm").code == 0
     until(lambda: status(running, "change.calm") == "CANCELED", "it is cancelled")

@@ -13,6 +13,7 @@ from temporalio.client import Client, WorkflowFailureError, WorkflowHandle
 from activities.batch import BatchActivities
 from activities.builds import BuildActivities
 from activities.deployments import DeploymentRecordActivities
+from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
 from activities.node_selection import standalone_node_selector
 from activities.options import SHARED_TASK_QUEUE
@@ -177,9 +178,7 @@ class ReleaseHarness:
             raise ProviderUnavailable("The engine is unreachable", hint="wait")
 
     def watch_activities(self) -> WatchActivities:
-        return WatchActivities(
-            self.store, self.providers, self._monitors, NoopGateways(), self._client, self.secrets, clock
-        )
+        return WatchActivities(self.store, self.providers, self._monitors, self._client, clock)
 
     def _activities(self) -> ActivityGroups:
         """Build the activities as a freshly started node does."""
@@ -204,6 +203,16 @@ class ReleaseHarness:
         instances = InstanceActivities(
             store, providers, UnavailableImageBuilder(), NoopGateways(), monitors.expect_events
         )
+        healing = RecoveryActivities(
+            store,
+            providers,
+            UnavailableImageBuilder(),
+            NoopGateways(),
+            monitors.expect_events,
+            instances.removal_locks,
+            self.secrets,
+            clock,
+        )
         return ActivityGroups(
             shared=[
                 records.begin_change,
@@ -213,6 +222,8 @@ class ReleaseHarness:
                 watches.ensure_watch,
                 watches.signal_health_watch,
                 watches.is_change_running,
+                watches.is_instance_held,
+                watches.get_home_node,
             ],
             node_local=[
                 instances.pull_image,
@@ -220,6 +231,8 @@ class ReleaseHarness:
                 instances.await_instance,
                 instances.remove_instance,
                 instances.release_provider,
+                healing.restart_instance,
+                healing.verify_instances,
                 BatchActivities(instances, self.secrets).execute_batch,
             ],
             watches=[watches.follow_provider],

@@ -31,7 +31,6 @@ UNBOUNDED_WAITS = {
     ("workflows/change/executor.py", "_await_dependencies"): "other operations, each of which has a timeout",
     ("workflows/health_watch.py", "_watch"): "new work: a watch runs as long as its app",
     ("workflows/health_watch.py", "_cancel_tasks"): "the tasks that it has cancelled",
-    ("workflows/health_watch.py", "_wait_for_restart"): "the release of a hold; orphaned holds expire",
     ("workflows/provider_watch.py", "run"): "new work: a watch runs as long as its provider",
 }
 """Functions in which a workflow waits without a timeout, and what they wait for."""

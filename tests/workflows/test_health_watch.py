@@ -40,6 +40,8 @@ class FakeWatchActivities:
         self.degraded: list[str] = []
         self.recovered_apps: list[str] = []
         self.changes: list[str] = []
+        self.held: set[str] = set()
+        self.checked: list[str] = []
 
     def _may_refuse(self, name: str) -> None:
         if self._refusals.get(name, 0):
@@ -74,6 +76,11 @@ class FakeWatchActivities:
     @activity.defn
     async def is_change_running(self, app: str, run_id: str) -> bool:
         return True
+
+    @activity.defn
+    async def is_instance_held(self, app: str, run_id: str, instance: str) -> bool:
+        self.checked.append(instance)
+        return instance in self.held
 
 
 async def restart_succeeds(target: RestartInput) -> RestartResult:
@@ -164,14 +171,15 @@ async def test_exit_during_restart_is_handled_afterwards(client: Client) -> None
         await until(lambda: fakes.restarted == ["shop-web", "shop-web"])
 
 
-async def test_hold_defers_restarts_of_held_components_only(client: Client) -> None:
+async def test_hold_defers_restarts_of_held_instances_only(client: Client) -> None:
     fakes = FakeWatchActivities(restart_succeeds)
+    fakes.held.add("shop-web")
     async with run_watch(client, fakes) as handle:
-        await handle.signal("hold", AutoRestartHold(run_id="r", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="r"))
         await handle.signal("provider_events", died("web", "api"))
-        await until(lambda: fakes.restarted == ["shop-api"])
+        await until(lambda: fakes.restarted == ["shop-api"] and "shop-web" in fakes.checked)
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
-        assert [e.instance.component for e in state.pending] == ["web"]
+        assert [r.instance for r in state.restarts] == ["shop-api"], "a held instance uses no restart budget"
         await handle.signal("hold", AutoRestartHold(run_id="r", release=True))
         await until(lambda: fakes.restarted == ["shop-api", "shop-web"])
 
@@ -183,7 +191,7 @@ async def test_releasing_hold_cancels_its_timer(client: Client) -> None:
 
     async with run_watch(client, FakeWatchActivities(restart_succeeds)) as handle:
         for hold, expected in (
-            (AutoRestartHold(run_id="r", components=("web",)), (1, 0)),
+            (AutoRestartHold(run_id="r"), (1, 0)),
             (AutoRestartHold(run_id="r", release=True), (1, 1)),
         ):
             await handle.signal("hold", hold)
@@ -271,7 +279,7 @@ async def test_change_resets_crash_loop_backoff(client: Client) -> None:
     async with run_watch(client, fakes, exhausted_budgets("web", ago_s=500)) as handle:
         await handle.signal("provider_events", died("web"))
         await until(lambda: fakes.degraded == ["shop-web"])
-        await handle.signal("hold", AutoRestartHold(run_id="r", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="r"))
         await handle.signal("hold", AutoRestartHold(run_id="r", release=True))
         await until(lambda: fakes.restarted == ["shop-web"])
 
@@ -310,18 +318,20 @@ async def test_hold_during_shutdown_resumes_watch(client: Client, outcome: Any) 
     restart = IgnoresCancellation(outcome)
     fakes = FakeWatchActivities(restart)
     async with run_watch(client, fakes) as handle:
-        await handle.signal("hold", AutoRestartHold(run_id="stop", components=("db",)))
-        await handle.signal("provider_events", died("old", "db"))
+        await handle.signal("provider_events", died("old"))
         await until(lambda: fakes.restarted == ["shop-old"])
+        await handle.signal("hold", AutoRestartHold(run_id="stop", all_instances=True))
+        await handle.signal("provider_events", died("db"))
+        fakes.held |= {"shop-old", "shop-web"}
         await handle.signal("end")
         await asyncio.wait_for(restart.cancel_received.wait(), 30)
-        await handle.signal("hold", AutoRestartHold(run_id="deploy", components=("old", "web")))
+        await handle.signal("hold", AutoRestartHold(run_id="deploy"))
         await handle.signal("provider_events", died("web", "api"))
         restart.go.set()
         await until(lambda: fakes.restarted == ["shop-old", "shop-api"])
         state: HealthWatchState = await handle.query("state", result_type=HealthWatchState)
         assert [hold.run_id for hold in state.holds] == ["deploy"]
-        assert [e.instance.name for e in state.pending] == ["shop-web"]
+        assert state.pending == (), "the event from before the stop is dropped"
         assert [r.instance for r in state.restarts] == ["shop-api"]
         await handle.signal("hold", AutoRestartHold(run_id="deploy", release=True))
         await until(lambda: fakes.restarted == ["shop-old", "shop-api", "shop-web"])
@@ -336,7 +346,7 @@ async def test_second_end_signal_stops_resumed_watch(client: Client) -> None:
         await until(lambda: fakes.restarted == ["shop-old"])
         await handle.signal("end")
         await asyncio.wait_for(restart.cancel_received.wait(), 30)
-        await handle.signal("hold", AutoRestartHold(run_id="deploy", components=("web",)))
+        await handle.signal("hold", AutoRestartHold(run_id="deploy"))
         await handle.signal("end")
         restart.go.set()
         await asyncio.wait_for(handle.result(), 30)

@@ -13,7 +13,13 @@ from temporalio.exceptions import ApplicationError, CancelledError
 from temporalio.worker import Worker
 
 from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT, node_task_queue
-from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput, OperationInput, PrepareChangeInput
+from iarnet.models.activity_io import (
+    BeginChangeInput,
+    FinishChangeInput,
+    OperationInput,
+    PrepareChangeInput,
+    VerifyInstancesInput,
+)
 from iarnet.models.deployment import Deployment
 from iarnet.models.image import BuildResult
 from iarnet.models.instance import Instance, InstanceSpec
@@ -112,6 +118,10 @@ class FakeChangeActivities:
     @activity.defn
     async def remove_instance(self, op_input: OperationInput) -> None:
         await self._do("remove")
+
+    @activity.defn
+    async def verify_instances(self, request: VerifyInstancesInput) -> None:
+        pass
 
     @activity.defn
     async def finish_change(self, outcome: FinishChangeInput) -> ChangeResult:

@@ -46,6 +46,9 @@ class PlanExecutor:
     With `rolling_back`, a failure blocks only the operations that depend on it, and each operation is retried until a
     deadline instead of for a number of attempts.
 
+    `held` is updated in place with the names of the instances that must not be healed: each is added when its
+    creation or removal starts, and dropped when it is ready or gone. One that failed to start stays.
+
     Attributes:
         started: IDs of the operations that were started.
         failed: Operations that failed and may have left something behind, in order of failure.
@@ -54,12 +57,20 @@ class PlanExecutor:
     """
 
     def __init__(
-        self, plan: Plan, deployment_id: str, epoch: int, on_phase: PhaseCallback, *, rolling_back: bool = False
+        self,
+        plan: Plan,
+        deployment_id: str,
+        epoch: int,
+        on_phase: PhaseCallback,
+        held: set[str],
+        *,
+        rolling_back: bool = False,
     ) -> None:
         self.plan = plan
         self._deployment_id = deployment_id
         self._epoch = epoch
         self._on_phase = on_phase
+        self._held = held
         self._rolling_back = rolling_back
         self._operations = {op.id: op for op in plan.operations}
         self._tasks: dict[str, asyncio.Task[None]] = {}
@@ -95,6 +106,7 @@ class PlanExecutor:
         operations = [self._operations[id] for id in ids]
         if await self._await_dependencies([id for op in operations for id in op.after if id not in ids]):
             self.started.update(ids)  # if the batch is interrupted, any of them may have started
+            self._held.update(op.instance for op in operations if op.instance)
             await run_operation_batch(
                 [self._activity_input(op) for op in operations], self._on_batch_step, rolling_back=self._rolling_back
             )
@@ -139,6 +151,8 @@ class PlanExecutor:
 
     def _mark_started(self, operation: Operation) -> None:
         self.started.add(operation.id)
+        if operation.instance:
+            self._held.add(operation.instance)
         self._states[operation.id] = "started"
         self._on_phase(operation, _START_PHASES[operation.kind])
 
@@ -146,6 +160,8 @@ class PlanExecutor:
         self._states[operation.id] = "done" if error is None else "failed"
         self.results.append((operation, error is None))
         if error is None:
+            if operation.until != "started":
+                self._held.discard(operation.instance)
             self._on_phase(operation, _final_phase(operation))
             return
         self._failure = self._failure or error

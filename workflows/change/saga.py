@@ -13,12 +13,14 @@ from temporalio.exceptions import ActivityError
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
 from activities.errors import failure_to_application_error, to_deployment_failure
+from activities.instance_recovery import RecoveryActivities
 from activities.options import (
     ANALYZE_OPTIONS,
     FINISH_CHANGE_OPTIONS,
     LOCAL_ACTIVITY_OPTIONS,
     PREPARE_OPTIONS,
     REMOVE_OPTIONS,
+    RESTART_OPTIONS,
     SOURCE_OPTIONS,
     ActivityOptions,
     node_task_queue,
@@ -28,9 +30,16 @@ from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
 from iarnet.errors import IarnetError
-from iarnet.models.activity_io import BeginChangeInput, ChangeKind, FinishChangeInput, PrepareChangeInput
+from iarnet.models.activity_io import (
+    BeginChangeInput,
+    ChangeKind,
+    FinishChangeInput,
+    PrepareChangeInput,
+    RestartInput,
+    VerifyInstancesInput,
+)
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
-from iarnet.models.plan import Operation, Plan
+from iarnet.models.plan import KeptInstance, Operation, Plan
 from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
 from iarnet.planning.retry_request import trim_oversized_request
@@ -47,7 +56,10 @@ _EXECUTION_STEPS = {"deploy": "deploying", "stop": "stopping", "delete": "deleti
 
 
 class ChangeSaga:
-    """One run of a deployment, stop or deletion. `tracker` backs the workflow's `progress` query."""
+    """One run of a deployment, stop or deletion.
+
+    `tracker` backs the workflow's `progress` query, and `held_instances` the query of the same name.
+    """
 
     def __init__(self, kind: ChangeKind, request: ChangeRequest) -> None:
         self._kind = kind
@@ -57,6 +69,7 @@ class ChangeSaga:
         self._plan: Plan | None = None
         self._executor: PlanExecutor | None = None
         self.tracker = ProgressTracker(request.app)
+        self.held_instances: set[str] = set()
 
     async def run(self) -> ChangeResult:
         """Run the change to completion, compensating on failure or cancellation.
@@ -116,8 +129,10 @@ class ChangeSaga:
         self.tracker.set_plan(self._plan)
         set_search_attributes(revision=self._plan.revision)
         self._enter_step(_EXECUTION_STEPS[self._kind])
-        await self._acquire_hold(self._plan)
-        self._executor = PlanExecutor(self._plan, deployment.id, deployment.epoch, self.tracker.record_phase)
+        await self._acquire_hold()
+        self._executor = PlanExecutor(
+            self._plan, deployment.id, deployment.epoch, self.tracker.record_phase, self.held_instances
+        )
         try:
             await self._executor.run()
         except (ActivityError, IarnetError) as error:
@@ -128,7 +143,29 @@ class ChangeSaga:
                 raise
             return failure
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
+        await self._verify_instances(deployment, self._plan)
         return None
+
+    async def _verify_instances(self, deployment: Deployment, plan: Plan) -> None:
+        """Check that no new or kept instance was lost while the plan was executed."""
+        if self._kind != "deploy" or plan.is_empty:
+            return
+        expected: list[Operation | KeptInstance] = [op for op in plan.operations if op.kind == "deploy"]
+        expected += [kept for kept in plan.kept if kept.in_scope]
+        targets = tuple(
+            RestartInput(
+                app=plan.app, component=i.component, instance=i.instance, provider_id=i.provider_id, reason="died"
+            )
+            for i in expected
+        )
+        await execute_on_node(
+            node_task_queue(deployment.node),
+            RecoveryActivities.verify_instances,
+            VerifyInstancesInput(instances=targets),
+            summary="verify that all instances run",
+            options=RESTART_OPTIONS,
+        )
+        raise_if_cancelled()
 
     def _enter_step(self, step: str) -> None:
         raise_if_cancelled()
@@ -241,7 +278,12 @@ class ChangeSaga:
         try:
             rollback_plan = await self._request_plan(prepare, with_rollback_deadline(PREPARE_OPTIONS))
             rollback = PlanExecutor(
-                rollback_plan, deployment.id, deployment.epoch, self.tracker.record_rollback_phase, rolling_back=True
+                rollback_plan,
+                deployment.id,
+                deployment.epoch,
+                self.tracker.record_rollback_phase,
+                self.held_instances,
+                rolling_back=True,
             )
             await rollback.run()
         finally:
@@ -257,7 +299,7 @@ class ChangeSaga:
         )
         operations = (*removals, *self._release_operations(deployment, failed, removals))
         plan = Plan(app=deployment.app, revision=0, cause="rollback", operations=operations)
-        await PlanExecutor(plan, deployment.id, deployment.epoch, lambda *_: None).run()
+        await PlanExecutor(plan, deployment.id, deployment.epoch, lambda *_: None, self.held_instances).run()
 
     def _release_operations(
         self, deployment: Deployment, failed: Sequence[Operation], removals: Sequence[Operation]
@@ -312,13 +354,12 @@ class ChangeSaga:
         reverted = status == "cancelled" or (status == "rolled-back" and self._request.cause == "configure")
         return (*self._request.settings, *self._request.secrets) if reverted else ()
 
-    async def _acquire_hold(self, plan: Plan) -> None:
-        """Place a hold on the components that the plan touches.
+    async def _acquire_hold(self) -> None:
+        """Tell the health watch that the plan is about to be executed.
 
-        A deployment starts the watch before the first instance, so that one that dies meanwhile is restarted
-        afterwards.
+        A deployment starts the watch before the first instance, so that one that dies meanwhile is restarted.
         """
-        hold = AutoRestartHold(run_id=workflow.info().run_id, components=self._affected_components(plan))
+        hold = AutoRestartHold(run_id=workflow.info().run_id, all_instances=self._kind != "deploy")
         if self._kind == "deploy":
             app = self._request.app
             await workflow.execute_local_activity_method(
@@ -344,9 +385,6 @@ class ChangeSaga:
         await workflow.execute_local_activity_method(
             WatchActivities.signal_health_watch, args=[app, hold], **LOCAL_ACTIVITY_OPTIONS
         )
-
-    def _affected_components(self, plan: Plan) -> tuple[str, ...]:
-        return tuple(sorted({op.component for op in plan.operations if op.component})) or ("-",)
 
     async def _delete_source(self, deployment: Deployment) -> None:
         await execute_on_node(

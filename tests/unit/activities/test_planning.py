@@ -45,7 +45,6 @@ from iarnet.store.sql import SqlStore
 from tests.e2e.busybox import application, render_manifest, server, worker
 from tests.e2e.repository import Repository
 from tests.stores import new_store
-from workers.wiring.gateways import NodeGateways
 
 OWNER = "here"
 
@@ -121,9 +120,9 @@ class PlanningHarness:
     async def request_change(self, cause: ChangeCause) -> tuple[str, int | None]:
         """Return the change that starts when a watch or the startup sweep requests one."""
         recorder = RecordingClient()
-        monitors, gateways = ProviderMonitorRegistry(unexpected_monitor), NodeGateways(NoopGateway())
+        monitors = ProviderMonitorRegistry(unexpected_monitor)
         client = cast(Client, recorder)
-        activities = WatchActivities(self.store, self.registry, monitors, gateways, client, self.secrets, clock)
+        activities = WatchActivities(self.store, self.registry, monitors, client, clock)
         assert await activities.start_change(ChangeRequest(app="shop", cause=cause, fetch=False))
         [change] = recorder.changes
         return change

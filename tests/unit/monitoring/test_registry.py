@@ -19,7 +19,6 @@ from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from tests.unit.monitoring.conftest import clock
-from workers.wiring.gateways import NodeGateways
 
 
 class SignalRecorder:
@@ -55,8 +54,7 @@ def follow(
 ) -> Callable[[str], asyncio.Task[None]]:
     secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
     providers = ProviderRegistry(node="here", owner="here", secrets=secrets)
-    gateways = NodeGateways(NoopGateway())
-    activities = WatchActivities(store, providers, monitors, gateways, cast(Client, signals), secrets, clock)
+    activities = WatchActivities(store, providers, monitors, cast(Client, signals), clock)
 
     def start_following(provider_id: str) -> asyncio.Task[None]:
         request = FollowProviderInput(provider_id=provider_id, session="s")

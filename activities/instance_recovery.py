@@ -1,0 +1,194 @@
+"""Activities that restore failed instances in place, also while a deployment is running (decision 0087)."""
+
+import asyncio
+
+from temporalio import activity
+
+from activities.forced_kill import record_forced_kill
+from activities.heartbeat import auto_heartbeat
+from activities.instance_locks import InstanceLocks
+from activities.startup.readiness import wait_for_instance
+from iarnet.errors import Conflict, InstanceFailed, NotFound
+from iarnet.gateway.base import Gateways
+from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstancesInput
+from iarnet.models.app import AppEvent
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
+from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.runtime import fault_injection
+from iarnet.secrets.base import SecretStore
+from iarnet.store.base import Clock, Store
+
+
+class RecoveryActivities:
+    """Activities that restart or recreate instances under their own name and spec.
+
+    `removal_locks` are the locks that a change holds from draining an instance until its record is deleted. Healing
+    starts or admits an instance only under that lock and only if it has a record, so a removed one never comes back.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        providers: Providers,
+        images: ImageSource,
+        gateways: Gateways,
+        expect_events: ExpectEvents,
+        removal_locks: InstanceLocks,
+        secrets: SecretStore,
+        clock: Clock,
+    ) -> None:
+        self._store = store
+        self._providers = providers
+        self._images = images
+        self._gateways = gateways
+        self._expect_events = expect_events
+        self._removal_locks = removal_locks
+        self._secrets = secrets
+        self._clock = clock
+        # Unlike a removal lock, these are also held while waiting for readiness.
+        self._healing_locks = InstanceLocks()
+
+    @activity.defn
+    async def restart_instance(self, target: RestartInput) -> RestartResult:
+        """Restart an exited or unhealthy instance in place. Healthy and unwanted instances are ignored.
+
+        A removed instance is recreated if a deployment is running, because no healing change can start then.
+        """
+        async with auto_heartbeat(), self._healing_locks.get(target.instance):
+            try:
+                return await self._heal(target)
+            except NotFound:
+                return RestartResult(outcome="gone", detail="It no longer exists.")
+            except InstanceFailed as error:
+                # The message includes the output of the instance's health check, which may contain secrets.
+                detail = self._secrets.redact(error.message)
+                await self._add_event(target, "instance.restart-failed", detail)
+                return RestartResult(outcome="failed", detail=detail)
+
+    @activity.defn
+    async def verify_instances(self, request: VerifyInstancesInput) -> None:
+        """Ensure that the instances of a deployment still run, and heal those that do not.
+
+        Raises:
+            InstanceFailed: An instance could not be healed.
+        """
+        async with auto_heartbeat():
+            results = await asyncio.gather(*map(self._verify_instance, request.instances), return_exceptions=True)
+        for result in results:
+            if result is not None:
+                raise result
+
+    async def _verify_instance(self, target: RestartInput) -> None:
+        instance = await self._providers.get(target.provider_id).inspect(target.instance)
+        if instance and instance.state == "running" and not self._healing_locks.get(target.instance).locked():
+            return
+        result = await self.restart_instance(target)
+        if result.outcome in ("failed", "gone"):
+            raise InstanceFailed(
+                f"{target.component} stopped during the deployment and could not be restarted. {result.detail}",
+                component=target.component,
+                where=target.instance,
+                hint=f"Check `iarnet events {target.app}`, fix the cause, then run `iarnet retry {target.app}`.",
+            )
+
+    async def _heal(self, target: RestartInput) -> RestartResult:
+        async with self._removal_locks.get(target.instance):
+            spec = await self._get_spec(target)
+            if spec is None or spec.kind == "job":
+                return RestartResult(outcome="ignored")
+            provider = self._providers.get(target.provider_id)
+            before = await provider.inspect(target.instance)
+            if before and await _is_healthy(target, before, provider, spec):
+                await self._admit(before)  # an earlier attempt may have restarted it and then crashed
+                return RestartResult(outcome="ignored")
+            started = await self._start(provider, spec)
+        fault_injection.crash_if_fault_armed("instance.restarted")
+        if not await self._await_and_admit(target, provider, spec, started):
+            return RestartResult(outcome="ignored")
+        await self._add_event(target, "instance.restarted", _describe_restart(target, before, started))
+        return RestartResult(outcome="restarted")
+
+    async def _get_spec(self, target: RestartInput) -> InstanceSpec | None:
+        """Return the instance's spec, or None if it has no record on its provider."""
+        recorded = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
+        return await self._store.instances.get_spec(target.instance) if recorded else None
+
+    async def _start(self, provider: Provider, spec: InstanceSpec) -> Instance:
+        """Suspend traffic to the instance and start it again. Raise `NotFound` if it takes a change to do that."""
+        await self._gateways.get(provider.info.id).suspend_endpoint(spec.name)
+        fault_injection.crash_if_fault_armed("instance.suspended")
+        # Suppress the exit event. Delivered late, it would suspend the instance after it is healthy again.
+        async with self._expect_events(provider.info.id, spec.name, EXPECTED_RESTART_EVENTS):
+            try:
+                if await provider.stop(spec.name):
+                    await record_forced_kill(self._store, spec, self._clock())
+                return await provider.restart(spec.name)
+            except (NotFound, Conflict):  # removed, or being removed
+                app = await self._store.apps.get(spec.app)
+                if app.status != "deploying" or await self._has_seeding_successor(spec):
+                    raise
+            await provider.ensure_image(spec.image, self._images)
+            # The provider rejects the instance's own epoch once the running deployment has used a newer one.
+            created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
+            return created.model_copy(update={"notes": ()})
+
+    async def _has_seeding_successor(self, spec: InstanceSpec) -> bool:
+        """Check whether recreating the instance would overwrite the files that its successor put into a volume."""
+        return any(volume.seed for volume in spec.volumes) and any(
+            (i.component, i.replica) == (spec.component, spec.replica)
+            and i.name != spec.name
+            and i.epoch > spec.epoch
+            for i in await self._store.instances.list(app=spec.app)
+        )
+
+    async def _await_and_admit(
+        self, target: RestartInput, provider: Provider, spec: InstanceSpec, started: Instance
+    ) -> bool:
+        """Admit the instance once it is healthy. Return False if a change has removed or taken it over meanwhile.
+
+        The wait holds no removal lock, so an instance that is slow to start does not delay its replacement.
+        """
+        try:
+            instance = await wait_for_instance(provider, spec, "healthy", started, restart_interrupted=False)
+        except InstanceFailed:
+            async with self._removal_locks.get(spec.name):
+                if await self._get_spec(target) == spec:
+                    raise
+            return False
+        async with self._removal_locks.get(spec.name):
+            if is_current := await self._get_spec(target) == spec:
+                await self._admit(instance)
+            return is_current
+
+    async def _admit(self, instance: Instance) -> None:
+        await self._store.instances.record(instance)
+        await self._gateways.get(instance.provider_id).admit_endpoint(instance)
+
+    async def _add_event(self, target: RestartInput, kind: str, message: str) -> None:
+        await self._store.events.add(
+            AppEvent(
+                time=self._clock(),
+                app=target.app,
+                component=target.component,
+                instance=target.instance,
+                kind=kind,
+                message=message,
+            )
+        )
+
+
+async def _is_healthy(target: RestartInput, instance: Instance, provider: Provider, spec: InstanceSpec) -> bool:
+    """Check whether the instance is healthy now. The event that triggered the restart may be stale."""
+    if instance.state != "running":
+        return False
+    if target.reason == "died":
+        return True
+    return spec.health is None or (await provider.probe(instance.name, spec.health)).ready
+
+
+def _describe_restart(target: RestartInput, before: Instance | None, after: Instance) -> str:
+    if before is None or before.id != after.id:
+        return f"{target.component} was recreated: its instance was removed"
+    reason = "health check failed" if target.reason == "unhealthy" else f"it {before.exit_description}"
+    return f"{target.component} was restarted: {reason}"
