@@ -144,16 +144,16 @@ class LineProgressRenderer(ProgressRenderer):
         """Print what changed. The run's final status comes after those of its components."""
         finished = progress["status"] != "running"
         if not finished:
-            self._print_if_changed(self.title, "running", progress.get("step", ""))
+            self._print_if_changed(self.title, _describe_state(progress))
         for row in progress["components"]:
             self._print_if_changed(f"{progress['app']}/{row['component']}", row["phase"], row["detail"])
         if finished:
-            self._print_if_changed(self.title, progress["status"], progress.get("step", ""))
+            self._print_if_changed(self.title, _describe_state(progress))
 
-    def _print_if_changed(self, name: str, phase: str, detail: str) -> None:
+    def _print_if_changed(self, name: str, phase: str, detail: str = "") -> None:
         if self.seen.get(name) != (phase, detail):
             self.seen[name] = (phase, detail)
-            self.output.print_note(f"{name}: {phase}" + (f" - {detail}" if detail else ""))
+            self.output.print_note(f"{name}: {phase}" + (f" ({detail})" if detail else ""))
 
 
 @dataclass
@@ -175,10 +175,15 @@ class LiveTableRenderer(ProgressRenderer):
         ]
         elapsed = f"  {time.monotonic() - self.started:.0f} s"
         head = Text.assemble(
-            (self.title, "bold"), "  ", colorize_status(self.progress["status"]), (elapsed, "dim"), "  "
+            (self.title, "bold"), "  ", colorize_status(_describe_state(self.progress)), (elapsed, "dim")
         )
-        head.append(replace_control_characters(self.progress.get("step", "")), style="dim")
         return Group(head, build_table(("component", "phase", "provider", "details"), rows)) if rows else head
+
+
+def _describe_state(progress: dict[str, Any]) -> str:
+    """Return the current step of a run, such as "stopping", or its status if it has no step or has ended."""
+    step = progress.get("step") if progress["status"] == "running" else ""
+    return replace_control_characters(step or progress["status"])
 
 
 def _format_detail(row: dict[str, Any]) -> Text:

@@ -293,7 +293,7 @@ def test_detached_deployment_blocks_changes_until_cancelled(call):
 
 def test_cancelled_deployment_exits_with_7(node):
     follower = CliProcess(node, "deploy", "shop", "--set", "web.env.HOW=hang")
-    assert follower.wait_for("shop/web: starting - waiting for port 80")
+    assert follower.wait_for("shop/web: starting (waiting for port 80)")
     assert node.call("cancel", "shop").exit_code == 0
     assert follower.wait_for_exit() == 7
 

@@ -91,6 +91,11 @@ def test_reconnects_after_lost_connection(call):
     assert "http://here:1" in result.stdout
 
 
+def test_prints_the_step_instead_of_the_running_status(call):
+    lines = [line for line in call("stop", "shop").stderr.splitlines() if line.startswith("shop: ")]
+    assert lines == ["shop: deploying", "shop: succeeded"]
+
+
 @pytest.mark.parametrize("app", ["page", "moved", "broken"])
 def test_reports_server_that_is_not_a_node(call, app):
     result = call("status", app)
