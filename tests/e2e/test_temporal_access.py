@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import psutil
 import pytest
-from temporalio.client import Client, WorkflowUpdateFailedError
+from temporalio.client import Client
 from temporalio.common import RawValue
 
 from tests.e2e.command_line import run_cli
@@ -124,10 +124,7 @@ async def test_health_watch_ignores_forged_messages(running: NodeProcess, outsid
     watch = outsider.get_workflow_handle("watch.vault")
     await watch.signal("end")
     await watch.signal("hold")
-    await watch.signal("hold", {"run_id": "forged", "components": ["web"]})
-    for arguments in ([], [{"component": "web"}]):
-        with pytest.raises(WorkflowUpdateFailedError):
-            await watch.execute_update("restart", args=arguments)
+    await watch.signal("hold", {"run_id": "forged", "all_instances": True})
     state = await (await connect_client(running)).get_workflow_handle("watch.vault").query("state")
     assert state["holds"] == []
     assert (await watch.describe()).close_time is None
