@@ -76,10 +76,10 @@ def failure(running: NodeProcess, kind: str, workflow_id: str, *words: str) -> t
     return what["applicationFailureInfo"]["type"], what["encodedAttributes"]["message"]
 
 
-def query(running: NodeProcess, workflow_id: str, name: str) -> dict[str, Any]:
+def query(running: NodeProcess, workflow_id: str, name: str) -> Any:
     done = running.temporal("workflow", "query", "--workflow-id", workflow_id, "--type", name, "-o", "json")
     assert done.code == 0, done.err
-    return dict(done.json["queryResult"][0])
+    return done.json["queryResult"][0]
 
 
 def events(running: NodeProcess, workflow_id: str) -> list[dict[str, Any]]:
