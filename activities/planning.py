@@ -267,6 +267,7 @@ class PlanningActivities:
                 *port_handover_notes(operations),
                 *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),
             ),
+            warnings=await self._revisions.list_warnings(revision) if prepare.dry_run else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
 

@@ -8,7 +8,7 @@ from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
-from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, Analysis
+from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, Analysis, AnalysisWarning
 from iarnet.models.app import App, AppOverrides, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.image import BuildRequest
@@ -113,6 +113,12 @@ class RevisionResolver:
             return latest
         app = await self._store.apps.get(name)
         return _validate(await self._build_revision(app, "", app.settings, None))
+
+    async def list_warnings(self, revision: Revision) -> tuple[AnalysisWarning, ...]:
+        """Return the warnings from the analysis of the revision, except those that are notes of its plan."""
+        app = await self._store.apps.get(revision.app)
+        _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
+        return tuple(warning for warning in analysis.warnings if warning.code != OVERRIDE_MERGED_WARNING)
 
     async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
         request = prepare.request

@@ -1,9 +1,10 @@
 """Identification of backing services by image, driver or environment variable, and their run configuration."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
+from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.service_catalog import BACKING_SERVICES, BackingService
 from iarnet.models.component import EnvVar, HealthCheck, Port, Volume
 from iarnet.models.resources import MIB, Resources
@@ -30,6 +31,17 @@ def find_service_by_name(name: str, image: str, ports: Iterable[Port]) -> Backin
     stems = {re.sub(r"\d+$", "", word) for word in tokens}
     port_numbers = {port.port for port in ports}
     return next((s for s in BACKING_SERVICES if s.port in port_numbers and not stems.isdisjoint(s.images)), None)
+
+
+def is_client_command(argv: Sequence[str]) -> bool:
+    """Return whether a command uses a service's image as a client or toolbox instead of starting the server."""
+    return bool(argv) and argv[0].rpartition("/")[2] in _CLIENT_PROGRAMS
+
+
+_CLIENT_PROGRAMS = split_into_word_set(
+    "sleep tail psql pg_dump pg_dumpall pg_restore mysql mysqldump mariadb mariadb-dump redis-cli valkey-cli mongosh "
+    "mongodump mongoimport mongorestore"
+)
 
 
 def split_image_reference(image: str) -> tuple[str, str]:

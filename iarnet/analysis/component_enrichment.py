@@ -97,9 +97,11 @@ def _mark_jobs(app: AppDraft) -> None:
 
 def _enrich_from_image(draft: ComponentDraft) -> None:
     image = draft.facts["image"]
-    draft.service = backing_services.find_service_by_image(image) or backing_services.find_service_by_name(
-        draft.name, image, draft.facts.get("ports", ())
-    )
+    argv = (*draft.facts.get("entrypoint", ()), *draft.facts.get("command", ()))
+    if not backing_services.is_client_command(argv):
+        draft.service = backing_services.find_service_by_image(image) or backing_services.find_service_by_name(
+            draft.name, image, draft.facts.get("ports", ())
+        )
     if draft.service:
         literals = {name: variable.value for name, variable in draft.env.items() if variable.value}
         service_facts = backing_services.build_service_component_fields(draft.service, image, literals)

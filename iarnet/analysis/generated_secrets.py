@@ -119,6 +119,11 @@ def generate_secret_keys(files: RepoFiles, app: AppDraft) -> None:
             )
             if key and is_weak and value_counts[value] == 1 and value not in files.variables.values():
                 draft.env.pop(name)
+                draft.warn(
+                    "placeholder-replaced",
+                    f"{draft.name}: {name} has a placeholder value, so a generated secret is used instead. "
+                    f"To choose the value, pass --secret {draft.name}.env.{name}=NAME.",
+                )
             if key:
                 times = 3 if name in long_keys else 1 + name.endswith("_BASE")
                 draft.set_default_env(name, "{secret}" * times, f"keys/{to_component_name(name)}")

@@ -2,6 +2,7 @@
 
 from typing import Literal
 
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.base import AppName, Value
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.image import BuildRequest
@@ -87,7 +88,8 @@ class Plan(Value):
     """The operations of a change, as printed by `iarnet plan`.
 
     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
-    `batches` lists operations that run in a single activity. `commit` is the revision's Git commit.
+    `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
+    has the `warnings` of that commit's analysis.
     """
 
     app: AppName
@@ -99,6 +101,7 @@ class Plan(Value):
     kept: tuple[KeptInstance, ...] = ()
     placement: Placement = Placement()
     notes: tuple[str, ...] = ()
+    warnings: tuple[AnalysisWarning, ...] = ()
     irreversible_effects: tuple[IrreversibleEffect, ...] = ()
     batches: tuple[tuple[str, ...], ...] = ()
 

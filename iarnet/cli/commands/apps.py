@@ -176,10 +176,7 @@ def show_status(
                 f"  {replace_control_characters(problem)}" if problem else "",
             )
         )
-    for warning in found["warnings"]:
-        session.output.print_text(
-            f"{warning['severity']}: {warning['message']}{_format_location(warning)}", style="yellow"
-        )
+    _print_warnings(session, found["warnings"])
     failure = (found["deployment"] or {}).get("failure")
     if failure:
         summary = prefix_with_component_name(failure["component"], failure["message"])
@@ -237,6 +234,7 @@ def show_plan(
         session.output.print_table(("operation", "component", "provider", "target", "reason"), rows)
     if not found["operations"]:
         session.output.print_text("No changes. The application is up to date.")
+    _print_warnings(session, found["warnings"])
     for note in found["notes"]:
         session.output.print_plan_note(note)
     for effect in found["irreversible_effects"]:
@@ -348,6 +346,13 @@ def _format_last_deployment(app: dict[str, Any]) -> Text:
 
 def _format_addresses(app: dict[str, Any]) -> str:
     return ", ".join(app["addresses"].values())
+
+
+def _print_warnings(session: CliSession, warnings: list[dict[str, Any]]) -> None:
+    for warning in warnings:
+        session.output.print_text(
+            f"{warning['severity']}: {warning['message']}{_format_location(warning)}", style="yellow"
+        )
 
 
 def _format_location(warning: dict[str, Any]) -> str:

@@ -1,7 +1,8 @@
 """Dependencies between Compose services, and the hostnames under which services are reachable."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from itertools import combinations
 
 from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.yaml_tree import YamlNode
@@ -38,6 +39,18 @@ def parse_depends_on(node: YamlNode | None) -> list[ServiceDependency]:
 def is_optional_dependency(node: YamlNode) -> bool:
     """Return whether a `depends_on` entry has `required: false`."""
     return isinstance(node.value, dict) and "required" in node.value and node.value["required"].value is False
+
+
+def find_isolated_services(services: Mapping[str, YamlNode]) -> tuple[str, str] | None:
+    """Return two services that have no network in common, if there are any."""
+    networks: dict[str, set[str]] = {}
+    for name, service in services.items():
+        spec = service.mapping(name)
+        declared = spec["networks"].value if "networks" in spec else None
+        names = [item.raw for item in declared] if isinstance(declared, list) else declared
+        if "network_mode" not in spec:
+            networks[name] = set(names) if names and isinstance(names, list | dict) else {"default"}
+    return next((pair for pair in combinations(networks, 2) if networks[pair[0]].isdisjoint(networks[pair[1]])), None)
 
 
 def parse_link_aliases(service: YamlNode) -> list[tuple[str, str]]:

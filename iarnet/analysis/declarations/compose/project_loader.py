@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from functools import reduce
 
 from iarnet.analysis.base import RepoFiles
+from iarnet.analysis.component_names import did_you_mean
 from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.compose.secret_variables import check_secret_usage
 from iarnet.analysis.declarations.interpolation import VariableInterpolator, read_env_file
@@ -107,10 +108,34 @@ class ComposeProjectLoader:
             if build and "image" in existing and "build" not in existing:
                 services[name] = YamlNode({**existing, "build": build}, services[name].path, services[name].line)
 
-    def load_extended_services(self, extends: YamlNode, spec: Mapping[str, YamlNode]) -> dict[str, YamlNode]:
-        """Load the services of the file that an `extends` refers to."""
-        path = self._resolve_path(extends, spec["file"])
-        return self._load_single(path, posixpath.dirname(path), self.interpolation)["services"]
+    def _resolve_extends(
+        self,
+        name: str,
+        services: dict[str, YamlNode],
+        parents: tuple[tuple[str, str], ...],
+        interpolation: VariableInterpolator,
+    ) -> YamlNode:
+        """Return the service merged with the service that it `extends`, recursively."""
+        service = services[name]
+        own = service.mapping(f"Service {name}")
+        if "extends" not in own:
+            return service
+        extends = own["extends"]
+        spec = extends.mapping("extends") if isinstance(extends.value, dict) else {"service": extends}
+        others = services
+        if "file" in spec:
+            path = self._resolve_path(extends, spec["file"])
+            others = self._load_single(path, posixpath.dirname(path), interpolation)["services"]
+        base = spec["service"].text("extends.service") if "service" in spec else ""
+        if base not in others:
+            raise extends.error(f"Cannot extend unknown service {base!r}.", did_you_mean(base, others))
+        chain = (*parents, (service.path, name))
+        if (others[base].path, base) in chain:
+            raise extends.error(f"Service {base!r} extends itself.", "Remove one `extends` to break the cycle.")
+        base_service = self._resolve_extends(base, others, chain, interpolation)
+        return YamlNode(
+            merge_compose_definitions(base_service.mapping(base), own), service.path, service.line, tag=service.tag
+        )
 
     def _load_single(self, path: str, directory: str, interpolation: VariableInterpolator) -> ComposeProject:
         """Load one file without its includes, rebasing its paths from `directory` to the repository root."""
@@ -145,7 +170,12 @@ class ComposeProjectLoader:
             for section, definitions in self._load_include(item, (*include_chain, path), interpolation).items():
                 found[section] |= definitions
         own = self._load_single(path, posixpath.dirname(path) if directory is None else directory, interpolation)
-        return {section: found[section] | own[section] for section in _SECTIONS}
+        found = {section: found[section] | own[section] for section in _SECTIONS}
+        # Each file's `extends` is resolved before an override file is merged in.
+        services = found["services"]
+        return found | {
+            "services": {name: self._resolve_extends(name, services, (), interpolation) for name in services}
+        }
 
     def _load_include(
         self, item: YamlNode, include_chain: tuple[str, ...], interpolation: VariableInterpolator

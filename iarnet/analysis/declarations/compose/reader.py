@@ -16,7 +16,6 @@ from iarnet.analysis.declarations.compose.field_support import (
     find_unapplied_compose_fields,
 )
 from iarnet.analysis.declarations.compose.file_selection import find_selected_compose_files
-from iarnet.analysis.declarations.compose.merge import merge_compose_definitions
 from iarnet.analysis.declarations.compose.mounts import (
     ServiceMounts,
     parse_file_mounts,
@@ -205,6 +204,12 @@ class _ProjectTranslator:
         for edge, field_evidence in self.shared_volumes.owner_edges(self.declaration.edges):
             self.declaration.edges.append(edge)
             self.declaration.edge_evidence.append(field_evidence)
+        if isolated := dependencies.find_isolated_services(services):
+            message = (
+                f"{isolated[0]} and {isolated[1]} are on separate networks, but they can reach each other: all "
+                "components of an application share one network. To isolate them, deploy separate applications."
+            )
+            self._warn("networks-merged", message, services[isolated[0]])
         for path, document in self.loader.loaded.items():
             self._warn_unapplied(
                 "",
@@ -248,40 +253,19 @@ class _ProjectTranslator:
 
     def _active_services(self) -> dict[str, YamlNode]:
         """Return the services of the active profiles. If every service has a profile, `default` is active."""
-        definitions = self.project["services"]
-        extended = {name: self._resolve_extends(name, definitions, ()) for name in definitions}
-        profiles = {name: _profiles(name, service) for name, service in extended.items()}
+        services = self.project["services"]
+        profiles = {name: _profiles(name, service) for name, service in services.items()}
         active = {profile.strip() for profile in self.variables.get("COMPOSE_PROFILES", "").split(",")} - {""}
         if not active and all(profiles.values()):
             active = {"default"}
         chosen: dict[str, YamlNode] = {}
-        for name, service in extended.items():
+        for name, service in services.items():
             if profiles[name] and not profiles[name] & (active | {"*", ""}) and "*" not in active:
                 message = f"{name} is skipped because its profile is not active. Set COMPOSE_PROFILES to enable it."
                 self._warn("profile-skipped", message, service, "info")
             else:
                 chosen[name] = service
         return chosen
-
-    def _resolve_extends(
-        self, name: str, services: dict[str, YamlNode], parents: tuple[tuple[str, str], ...]
-    ) -> YamlNode:
-        """Return the service merged with the service that it `extends`, recursively."""
-        service = services[name]
-        own = service.mapping(f"Service {name}")
-        if "extends" not in own:
-            return service
-        extends = own["extends"]
-        spec = extends.mapping("extends") if isinstance(extends.value, dict) else {"service": extends}
-        others = self.loader.load_extended_services(extends, spec) if "file" in spec else services
-        base = spec["service"].text("extends.service") if "service" in spec else ""
-        if base not in others:
-            raise extends.error(f"Cannot extend unknown service {base!r}.", did_you_mean(base, others))
-        chain = (*parents, (service.path, name))
-        if (others[base].path, base) in chain:
-            raise extends.error(f"Service {base!r} extends itself.", "Remove one `extends` to break the cycle.")
-        base_service = self._resolve_extends(base, others, chain)
-        return YamlNode(merge_compose_definitions(base_service.mapping(base), own), service.path, service.line)
 
     def _component(self, name: str, service: YamlNode) -> DeclaredComponent:
         spec = service.mapping(f"Service {name}")
@@ -356,10 +340,17 @@ class _ProjectTranslator:
     def _add_environment(self, declared: DeclaredComponent, spec: dict[str, YamlNode]) -> None:
         values: dict[str, service_fields.DeclaredEnvValue] = {}
         for entry in service_fields.parse_env_files(spec.get("env_file")):
-            found = self._read_env_file(entry)
+            earlier = {name: each.value or "" for name, each in values.items()}
+            found = self._read_env_file(entry, earlier)
             values |= {name: service_fields.DeclaredEnvValue(value, entry.node.line) for name, value in found.items()}
         if "environment" in spec:
             values |= service_fields.parse_environment(spec["environment"], self.variables)
+            for name, node in service_fields.find_reformatted_numbers(spec["environment"]):
+                message = (
+                    f"{declared.name}.environment.{name} is passed as written, {node.raw}, but Docker Compose "
+                    "reformats unquoted numbers. Quote the value."
+                )
+                self._warn("unquoted-number", message, node, "info")
         if values:
             env = tuple(
                 self._variable(name, s) for name, s in values.items() if service_fields.is_valid_env_name(name)
@@ -369,9 +360,9 @@ class _ProjectTranslator:
                 FieldEvidence(f"env.{name}", "", self.path, entry_value.line) for name, entry_value in values.items()
             ]
 
-    def _read_env_file(self, entry: service_fields.EnvFileEntry) -> dict[str, str]:
+    def _read_env_file(self, entry: service_fields.EnvFileEntry, earlier: dict[str, str]) -> dict[str, str]:
         """Read an `env_file`. The project's `.env` also has the application variables, which stand for it."""
-        variables = None if entry.raw else self.variables
+        variables = None if entry.raw else LayeredVariables(self.variables, earlier)
         found = read_env_file(self.files, entry.path, variables, self.loader.interpolation)
         if found is None and entry.required:
             found = self._read_sample_env(entry)
@@ -505,6 +496,13 @@ class _ProjectTranslator:
                 read_env_file(self.files, to_repository_path(node.raw) or "") or {}
             )
         container = container_options.parse_container_options(container_spec, labels, mounts.tmpfs)
+        for file in declared.facts.get("files", ()) if container.read_only else ():
+            if dirname(file.path) == "/":
+                message = (
+                    f"{declared.name}: {file.path} can't be created in the root directory of a read-only file "
+                    "system. Give it a `target` in a subdirectory."
+                )
+                self._warn("not-supported", message, spec["read_only"])
         if container != ContainerOptions():
             declared.facts["container"] = container
             non_default = container.model_dump(exclude_defaults=True)

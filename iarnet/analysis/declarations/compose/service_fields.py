@@ -272,6 +272,16 @@ def parse_environment(node: YamlNode, variables: Mapping[str, str]) -> dict[str,
     return found
 
 
+def find_reformatted_numbers(node: YamlNode) -> list[tuple[str, YamlNode]]:
+    """Return the `environment` entries whose number Docker Compose writes differently, such as `007` or `1.10`."""
+    entries = node.value.items() if isinstance(node.value, dict) else ()
+    return [
+        (name, entry)
+        for name, entry in entries
+        if type(entry.value) in (int, float) and str(entry.value).removesuffix(".0") != entry.raw
+    ]
+
+
 @dataclass(frozen=True)
 class EnvFileEntry:
     """One entry of `env_file`. With `raw`, its values are not interpolated."""

@@ -377,3 +377,37 @@ def test_infers_port_from_health_check_url(test: str, port: int | None) -> None:
     """Some projects leave `ports` to each user's override file."""
     found, _ = read_service(f"image: x\nhealthcheck: {{test: {json.dumps(test) if test[0] != '[' else test}}}")
     assert found.get("ports") == (port and (Port(port=port),))
+
+
+def test_override_file_applies_on_top_of_an_extended_service() -> None:
+    declaration = read_compose(
+        "services:\n  web: {extends: {file: base.yaml, service: base}}\n",
+        **{
+            "base.yaml": "services:\n  base: {image: x, ports: ['80:80']}\n",
+            "compose.override.yaml": "services:\n  web: {ports: !reset []}\n",
+        },
+    )
+    facts = declaration.components[0].facts
+    assert facts["image"] == "x"
+    assert "ports" not in facts
+
+
+def test_env_file_refers_to_variables_of_earlier_files() -> None:
+    facts, _ = read_service("image: x\nenv_file: [a.env, b.env]", {"a.env": "A=1\n", "b.env": "B=${A}2\n"})
+    assert env_values(facts) == {"A": "1", "B": "12"}
+
+
+@pytest.mark.parametrize(
+    ("services", "codes"),
+    [
+        ("a: {image: x, networks: [one]}, b: {image: x}", ["networks-merged"]),
+        ("a: {image: x, networks: [one]}, b: {image: x, networks: {one: {}, two: {}}}", []),
+        ("a: {image: x, environment: {V: 1.10}}", ["unquoted-number"]),
+        ("a: {image: x, environment: {V: '1.10', W: 1.5, X: 10}}", []),
+        ("a: {image: x, read_only: true, configs: [c]}", ["not-supported"]),
+        ("a: {image: x, read_only: true, configs: [{source: c, target: /etc/c}]}", []),
+    ],
+)
+def test_warns_about_differences_from_docker_compose(services: str, codes: list[str]) -> None:
+    declaration = read_compose(f"services: {{{services}}}\nconfigs: {{c: {{content: text}}}}\n")
+    assert [warning.code for warning in declaration.warnings] == codes
