@@ -6,6 +6,7 @@ Every command uses what is already installed, adds only what is missing and can 
 import argparse
 import sys
 
+import conda_programs
 import engine
 import go_programs
 import images
@@ -22,6 +23,8 @@ def main() -> None:
     commands.add_parser("host", help="print the engine's DOCKER_HOST value")
     for name in go_programs.PROGRAMS:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
+    for name in conda_programs.VERSIONS:
+        commands.add_parser(name, help=f"install {name} for the tests, and print where it is")
     for name in ("images", "all"):
         command = commands.add_parser(name, help="engine and base images")
         command.add_argument("--tests", action="store_true", help="also the programs that `make test` needs")
@@ -35,6 +38,9 @@ def main() -> None:
         print(
             go_programs.ensure_programs(arguments.command) or sys.exit("Go is not installed; the build needs Go 1.26")
         )
+        return
+    if arguments.command in conda_programs.VERSIONS:
+        print(conda_programs.ensure_package(arguments.command) or sys.exit("micromamba is not installed"))
         return
     with exclusive_lock("machine"):
         if arguments.command == "engine-down":

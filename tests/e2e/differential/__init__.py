@@ -1,0 +1,1 @@
+"""The same Compose projects under Docker Compose and under IARNet."""
