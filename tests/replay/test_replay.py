@@ -8,15 +8,12 @@ from pathlib import Path
 import pytest
 from temporalio.api.enums.v1 import EventType
 from temporalio.client import WorkflowHistory
-from temporalio.worker import Replayer
 from temporalio.workflow import NondeterminismError
 
-from iarnet.models.bound_input import PURPOSE_KEY
 from tests.replay.histories import HISTORY_DIR, HOST_PATHS, history_text, load_history, with_unknown_fields
 from tests.replay.incompatible import DeployApp
 from workers.temporal.replay import create_replayer
 from workflows.registry import WORKFLOWS
-from workflows.runtime.interceptor import WorkflowFailureInterceptor
 
 HISTORIES = sorted(HISTORY_DIR.glob("*.json.gz"))
 FAILED = (EventType.EVENT_TYPE_WORKFLOW_EXECUTION_FAILED, EventType.EVENT_TYPE_WORKFLOW_EXECUTION_CANCELED)
@@ -27,14 +24,7 @@ def _name(path: Path) -> str:
 
 
 async def replay(history: WorkflowHistory, workflows: Sequence[type] = WORKFLOWS) -> None:
-    """Replay a history, with input authentication if it was recorded with it."""
-    replayer = create_replayer(workflows)
-    inputs = history.events[0].workflow_execution_started_event_attributes.input.payloads
-    if not any(PURPOSE_KEY in payload.metadata for payload in inputs):
-        config = replayer.config()
-        config["interceptors"] = [WorkflowFailureInterceptor()]
-        replayer = Replayer(**config)
-    await replayer.replay_workflow(history)
+    await create_replayer(workflows).replay_workflow(history)
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=_name)

@@ -257,7 +257,7 @@ PROJECTS: Mapping[str, Project] = {
             },
         ),
         probes={
-            "server speaks first": "client: sleep 1 | nc -w 3 first 7000; sleep 1 | nc -w 3 second 7000",
+            "server speaks first": "client: for name in first second; do nc $name 7000 -e sh -c 'cat > /got'; cat /got; done",
             "datagram": "first: python /raw.py second send",
         },
     ),
@@ -396,9 +396,16 @@ PROJECTS: Mapping[str, Project] = {
                 "base.yaml": """
                 services:
                   base:
-                    {image: "busybox:stable", init: true, command: sleep 9999, environment: {T_BASE: b, T_GONE: b}}
+                    image: busybox:stable
+                    init: true
+                    command: sleep 9999
+                    user: "99"
+                    environment: {T_BASE: b, T_FILE: b}
+                    env_file: first.env
                 """,
-                "compose.override.yaml": "services: {app: {environment: {T_OVERRIDE: o, T_GONE: !reset null}}}\n",
+                "compose.override.yaml": "services: {app: {env_file: second.env, user: !reset null}}\n",
+                "first.env": "T_FIRST=1\n",
+                "second.env": "T_SECOND=2\n",
                 "more/.env": "WHERE=included\n",
                 "more/compose.yaml": """
                 services:
@@ -407,7 +414,7 @@ PROJECTS: Mapping[str, Project] = {
             },
         ),
         probes={
-            "merged": "app: env | grep ^T_ | sort",
+            "merged": "app: env | grep ^T_ | sort; id -u",
             "included": "more: env | grep ^T_",
             "inactive profile": "app: nc -w 1 debug 1 2>&1 | grep -c 'bad address' || true",
         },

@@ -15,6 +15,7 @@ _MOUNT_LIST_FIELDS = {
 }
 """Lists in which a later item replaces an earlier one with the same mount target."""
 _KEY_VALUE_FIELDS = frozenset({"environment", "args", "labels", "annotations", "sysctls", "extra_hosts"})
+_FILE_LIST_FIELDS = frozenset({"env_file", "label_file"})
 _NAME_LIST_FIELDS = frozenset({"depends_on", "networks", "models", "additional_contexts"})
 
 
@@ -52,6 +53,8 @@ def _to_same_form(key: str, base: YamlNode, node: YamlNode) -> tuple[YamlNode, Y
     kinds = {type(base.value), type(node.value)}
     if key == "build":
         return _as_build(base), _as_build(node)
+    if key in _FILE_LIST_FIELDS and type(None) not in kinds:
+        return _as_list(base), _as_list(node)
     if key in _KEY_VALUE_FIELDS | _NAME_LIST_FIELDS and (kinds != {list} or key in _KEY_VALUE_FIELDS):
         return _as_mapping(key, base), _as_mapping(key, node)
     if list in kinds and dict not in kinds and None.__class__ not in kinds:
