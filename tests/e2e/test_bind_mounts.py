@@ -116,3 +116,35 @@ def test_terminal_is_asked_before_data_is_left_behind(running: NodeProcess, repo
 
     assert answer(b"n\n") == {"data": "in-use"}
     assert answer(b"y\n") == {"data": "orphaned", "other": "in-use"}
+
+
+def test_program_that_is_not_root_writes_to_its_mounts(running: NodeProcess, repositories: Path) -> None:
+    app = f"owned-{running.name}"
+    compose = f"""\
+services:
+  numeric:
+    image: {IMAGE}
+    user: "1000:2000"
+    command: [sleep, "1000000"]
+    volumes: ["./data:/srv/data", "./shop.db:/srv/shop.db", "./uploads:/srv/uploads"]
+  named:
+    build: named
+    volumes: ["./site:/srv/site", "./notes.json:/srv/notes.json"]
+"""
+    dockerfile = f'FROM {IMAGE}\nCMD ["sleep", "1000000"]\n'
+    files = dict.fromkeys(("data/sub/seed", "shop.db", "uploads/.gitkeep", "site/sub/page", "notes.json"), "one\n")
+    source = repository(repositories / "owned", **{"compose.yaml": compose, "named/Dockerfile": dockerfile}, **files)
+
+    def write(component: str, paths: str) -> set[str]:
+        """Append to the files, and return their owners."""
+        script = f"set -e; cd /srv; for f in {paths}; do echo mine >> $f; stat -c %u:%g $f; done"
+        return set(running.ok("exec", app, component, "--", "sh", "-c", script).out.split())
+
+    running.ok("deploy", source.url, "--name", app)
+    assert write("numeric", "data/new data/sub/new data/sub/seed shop.db uploads/new") == {"1000:2000"}
+
+    source.write("named/Dockerfile", f"{dockerfile}USER nobody\n").write("data/added/seed", "two\n").commit()
+    running.ok("deploy", app)
+    assert write("numeric", "data/added/new data/added/seed") == {"1000:2000"}
+    assert write("named", "site/new site/sub/new site/sub/page notes.json") == {"65534:65534"}
+    running.ok("delete", app, "--yes", "--delete-data")

@@ -50,19 +50,29 @@ class ContainerArchive:
 
     def is_empty(self, directory: str) -> bool:
         """Return whether a directory has no entries, without reading them all."""
-        with (
-            send_engine_request(self._client, "GET", self._url, params={"path": directory}, stream=True) as got,
-            tarfile.open(fileobj=got.raw, mode="r|*") as archive,
-        ):
+        with self._stream(directory) as archive:
             archive.next()
             return archive.next() is None
 
-    def read_file(self, path: str) -> bytes | None:
-        """Return the content of a regular file, or None."""
+    def stat(self, path: str) -> tarfile.TarInfo:
+        """Return the type, mode and owner of an existing path."""
+        with self._stream(path) as archive:
+            return next(iter(archive))
+
+    @contextmanager
+    def _stream(self, path: str) -> Iterator[tarfile.TarFile]:
+        with (
+            send_engine_request(self._client, "GET", self._url, params={"path": path}, stream=True) as got,
+            tarfile.open(fileobj=got.raw, mode="r|*") as archive,
+        ):
+            yield archive
+
+    def read_file(self, path: str, limit: int = -1) -> bytes | None:
+        """Return the content of a regular file, at most `limit` bytes of it, or None."""
         with self.download(path) as archive:
             member = archive.next()
             content = archive.extractfile(member) if member and member.isreg() else None
-            return content.read() if content else None
+            return content.read(limit) if content else None
 
     def upload(self, directory: str, entries: Iterable[ArchiveEntry]) -> None:
         """Extract the entries into `directory`. Each replaces what has its name, but directories are merged."""

@@ -6,6 +6,7 @@ The files are reached through a helper container of the instance's image, in whi
 import hashlib
 import json
 import posixpath
+import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
@@ -15,8 +16,15 @@ import docker
 from iarnet.models.component import Volume
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
-from iarnet.providers.docker.container_archive import ContainerArchive, compute_version, copy_entry, create_file_entry
+from iarnet.providers.docker.container_archive import (
+    ArchiveEntry,
+    ContainerArchive,
+    compute_version,
+    copy_entry,
+    create_file_entry,
+)
 from iarnet.providers.docker.container_spec import APP_LABEL, INTERNAL_DIRECTORY, OWNER_LABEL
+from iarnet.providers.docker.container_user import FileOwner, resolve_user
 from iarnet.providers.docker.file_merge import (
     ABSENT,
     DIRECTORY,
@@ -47,12 +55,14 @@ class SeedResult(NamedTuple):
     file: str = ""
 
 
-def seed_volume(client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str) -> SeedResult:
+def seed_volume(client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str, user: str) -> SeedResult:
     """Deliver the files at the mount's path in the instance's image to the engine's volume `name`.
 
-    Idempotent. The caller must not seed one volume twice at the same time.
+    `user` is the instance's `USER[:GROUP]`. It gets the files that would belong to root, and a volume without a seed
+    if that is empty and the image lacks its path. Idempotent. The caller must not seed one volume twice at the same
+    time.
     """
-    return _VolumeSeeder(client, spec, volume, name).seed()
+    return _VolumeSeeder(client, spec, volume, name, user).seed()
 
 
 def remove_volume(client: docker.APIClient, name: str) -> None:
@@ -71,11 +81,12 @@ def remove_manifest(client: docker.APIClient, volume: str) -> None:
 
 
 class _VolumeSeeder:
-    def __init__(self, client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str) -> None:
+    def __init__(self, client: docker.APIClient, spec: InstanceSpec, volume: Volume, name: str, user: str) -> None:
         self._client = client
         self._spec = spec
         self._volume = volume
         self._name = name
+        self._user = user
         self._labels = {OWNER_LABEL: spec.owner, APP_LABEL: spec.app}
 
     def seed(self) -> SeedResult:
@@ -85,7 +96,30 @@ class _VolumeSeeder:
             self._client.create_volume(manifest_volume_name(self._name), labels=self._labels)
         with self._create_helper(["true"]) as id:
             files = ContainerArchive(self._client, id)
-            return self._seed_directory(files) if self._volume.seed == "directory" else self._seed_file(files)
+            if self._volume.seed:
+                return self._seed_directory(files) if self._volume.seed == "directory" else self._seed_file(files)
+            # Where the image has the path, the engine copies its owner.
+            if files.resolve(self._volume.path) is None and files.is_empty(_VOLUME):
+                self._claim(files)
+            return SeedResult()
+
+    def _claim(self, files: ContainerArchive, delivered: Sequence[str] = ()) -> FileOwner:
+        """Give a volume that belongs to root, and the paths `delivered` to it, to the user. Return its owner.
+
+        Under Docker Compose, mounted files belong to whoever cloned the repository, and not to root. A volume that
+        has another owner keeps it, because the program or a component that shares the volume depends on that.
+        """
+        root = files.stat(_VOLUME)
+        if root.uid:
+            return FileOwner(root.uid, root.gid)
+        owner = resolve_user(files, self._user)
+        if owner.uid:
+            # The archive API could change the owner of a file only by replacing it.
+            self._run(["chown", "-h", f"{owner.uid}:{owner.gid}"], list(delivered))
+            entry = tarfile.TarInfo(posixpath.basename(_VOLUME))
+            entry.type, entry.mode, entry.mtime = tarfile.DIRTYPE, root.mode, root.mtime
+            files.upload(INTERNAL_DIRECTORY, [_assign_owner((entry, None), owner)])
+        return owner
 
     def _seed_file(self, files: ContainerArchive) -> SeedResult:
         """Choose among the volume's files, each of which is named after the version that it started as.
@@ -99,6 +133,7 @@ class _VolumeSeeder:
             version = compute_version(image, member) if member else _EMPTY_FILE_VERSION
             name = version.replace(":", ".")
             existing = {posixpath.basename(each.name): each for each in stored if each.isreg()}
+            owner = self._claim(files, list(existing))
             changed = [
                 n for n, each in existing.items() if not compute_version(stored, each).startswith(n.partition(".")[0])
             ]
@@ -110,7 +145,7 @@ class _VolumeSeeder:
                 return SeedResult()
             if name not in existing:
                 entry = copy_entry(image, member, name) if member else create_file_entry(name, b"", 0o666)
-                files.upload(_VOLUME, [entry])
+                files.upload(_VOLUME, [_assign_owner(entry, owner)])
             return SeedResult(file=name)
 
     def _seed_directory(self, files: ContainerArchive) -> SeedResult:
@@ -119,11 +154,13 @@ class _VolumeSeeder:
         before = manifest.sources.get(component, SeedSource())
         origin = f"{self._client.inspect_image(self._spec.image)['Id']}:{self._volume.path}"  # type: ignore[no-untyped-call]
         if before.image == origin:
+            self._claim(files, list(manifest.versions))
             return SeedResult()
         with files.download(files.resolve(self._volume.path)) as image:
             members = {each.name.partition("/")[2]: each for each in image}
             if (root := members.pop("", None)) and root.isdir() and not manifest.sources and files.is_empty(_VOLUME):
                 files.upload(INTERNAL_DIRECTORY, [copy_entry(image, root, posixpath.basename(_VOLUME))])
+            owner = self._claim(files, list(manifest.versions))
             wanted = self._exclude_other_mounts([path for path, each in members.items() if not each.isdev()])
             incoming = {path: compute_version(image, members[path]) for path in wanted}
             changed = find_changed_paths(manifest, self._exclude_other_mounts(before.paths), incoming)
@@ -134,7 +171,8 @@ class _VolumeSeeder:
                 either = {p: (*manifest.versions.get(p, (ABSENT,)), incoming[p]) for p in merge.writes}
                 intent = SeedSource(paths=tuple({*before.paths, *incoming}))
                 _write_manifest(files, manifest.versions | either, manifest.sources | {component: intent})
-                files.upload(_VOLUME, (copy_entry(image, members[path], path) for path in merge.writes))
+                entries = (copy_entry(image, members[path], path) for path in merge.writes)
+                files.upload(_VOLUME, (_assign_owner(entry, owner) for entry in entries))
         undeleted = self._delete(merge, current)
         unsettled = {*(incoming.keys() & merge.conflicts), *undeleted}
         settled = set(changed) - unsettled
@@ -198,7 +236,7 @@ class _VolumeSeeder:
                 ],
                 "NetworkMode": "none",
                 "CapDrop": ["ALL"],
-                "CapAdd": ["DAC_OVERRIDE", "FOWNER"],
+                "CapAdd": ["CHOWN", "DAC_OVERRIDE", "FOWNER"],
                 "SecurityOpt": ["no-new-privileges"],
                 "Memory": self._spec.resources.memory_bytes,
                 "NanoCpus": 10**9,
@@ -229,6 +267,14 @@ class _VolumeSeeder:
         full = [posixpath.normpath(posixpath.join(self._volume.path, path)) for path in sorted(paths)]
         more = f" and {len(full) - _LISTED_PATHS} more" if len(full) > _LISTED_PATHS else ""
         return ", ".join(full[:_LISTED_PATHS]).encode(errors="replace").decode() + more
+
+
+def _assign_owner(entry: ArchiveEntry, owner: FileOwner) -> ArchiveEntry:
+    """Give an entry that belongs to root to `owner`, and return it."""
+    member, _ = entry
+    if owner.uid and not member.uid:
+        member.uid, member.gid = owner
+    return entry
 
 
 def _remove_container(client: docker.APIClient, name: str) -> None:

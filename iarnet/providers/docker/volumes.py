@@ -18,6 +18,7 @@ from iarnet.providers.docker.container_spec import (
     list_volume_mounts,
     volume_labels,
 )
+from iarnet.providers.docker.container_user import is_root
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.volume_seeding import SeedResult, remove_manifest, remove_volume, seed_volume
 
@@ -41,18 +42,24 @@ class DockerVolumes:
             SpecMismatch: An unmanaged volume has the same name.
         """
         image = await self._engine.inspect_image(spec.image) or {}
-        seeded = {build_volume_key(spec.component, volume): volume for volume in spec.volumes if volume.seed}
+        user = spec.user or (image.get("Config") or {}).get("User") or ""
+        prepared = {
+            build_volume_key(spec.component, volume): volume
+            for volume in spec.volumes
+            if volume.seed or not (volume.read_only or is_root(user))
+        }
         mounts: list[VolumeMount] = []
         notes: list[str] = []
         for mount in list_volume_mounts(spec, list_image_volume_paths(image)):
             component, _, short = mount.key.partition("/")
             name = self._names.volume(spec.app, component, short)
             labels = volume_labels(self._names.owner, spec.app, component)
-            volume = seeded.get(mount.key)
+            volume = prepared.get(mount.key)
+            is_seeded = bool(volume and volume.seed)
             async with self._locks.setdefault(name, asyncio.Lock()):
-                created = await self._engine.call(partial(_create, name=name, labels=labels, is_seeded=bool(volume)))
+                created = await self._engine.call(partial(_create, name=name, labels=labels, is_seeded=is_seeded))
                 _require_labels(name, created["Labels"], labels)
-                seed = partial(seed_volume, spec=spec, volume=volume, name=name) if volume else None
+                seed = partial(seed_volume, spec=spec, volume=volume, name=name, user=user) if volume else None
                 result = await self._slow_engine.call(seed) if seed else SeedResult()
             notes += result.notes
             if result.file:
