@@ -8,7 +8,7 @@ from iarnet.analysis_service.base import Analyzer
 from iarnet.analysis_service.cache import analyze_and_store, find_analysis
 from iarnet.errors import MissingVariable, NotFound, NothingToRun, WrongPort
 from iarnet.models.activity_io import PrepareChangeInput
-from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, Analysis, AnalysisWarning
+from iarnet.models.analysis import PLAN_NOTE_WARNINGS, Analysis, AnalysisWarning
 from iarnet.models.app import App, AppOverrides, Revision
 from iarnet.models.component import BuildSpec, Component
 from iarnet.models.image import BuildRequest
@@ -118,7 +118,7 @@ class RevisionResolver:
         """Return the warnings from the analysis of the revision, except those that are notes of its plan."""
         app = await self._store.apps.get(revision.app)
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
-        return tuple(warning for warning in analysis.warnings if warning.code != OVERRIDE_MERGED_WARNING)
+        return tuple(warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
 
     async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
         request = prepare.request
@@ -179,7 +179,7 @@ class RevisionResolver:
 
     async def _list_analysis_notes(self, app: App, revision: Revision) -> tuple[str, ...]:
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
-        return tuple(warning.message for warning in analysis.warnings if warning.code == OVERRIDE_MERGED_WARNING)
+        return tuple(warning.message for warning in analysis.warnings if warning.code in PLAN_NOTE_WARNINGS)
 
     async def _latest_stored(self, name: str) -> Revision | None:
         return next(iter(await self._store.revisions.list(name, limit=1)), None)

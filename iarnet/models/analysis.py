@@ -33,6 +33,12 @@ def format_location(file: str, line: int | None) -> str:
 OVERRIDE_MERGED_WARNING = "override-merged"
 """Code of the warning that a Compose override file was merged by default."""
 
+SAMPLE_VARIABLES_WARNING = "sample-variables"
+"""Code of the warning that Compose variables have their values from a sample such as `.env.example`."""
+
+PLAN_NOTE_WARNINGS = (OVERRIDE_MERGED_WARNING, SAMPLE_VARIABLES_WARNING)
+"""Codes of the warnings that every plan and deployment shows as notes."""
+
 
 class AnalysisWarning(Value):
     """A finding that the user should review, such as a conflict, an assumption or unsupported syntax."""

@@ -1,7 +1,7 @@
 """Variable interpolation (`${VAR:-default}`) and env files, following the Compose specification."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from io import StringIO
 
@@ -48,17 +48,20 @@ class VariableInterpolator:
     """Substitutes variables and records those without a value.
 
     `missing` maps the name of each unset variable to its first use; a use that requires it takes precedence.
+    `samples` names the variables whose values are only examples. They are substituted, but count as missing where a
+    value is required.
     """
 
-    def __init__(self, variables: Mapping[str, str]) -> None:
+    def __init__(self, variables: Mapping[str, str], samples: Collection[str] = ()) -> None:
         self._variables = variables
+        self.samples = samples
         self.missing: dict[str, UnsetVariable] = {}
 
     def with_defaults(self, variables: Mapping[str, str]) -> "VariableInterpolator":
         """Return an interpolator that falls back to `variables` and shares `missing` with this one."""
         if not variables:
             return self
-        inner = VariableInterpolator(LayeredVariables(self._variables, variables))
+        inner = VariableInterpolator(LayeredVariables(self._variables, variables), self.samples)
         inner.missing = self.missing
         return inner
 
@@ -129,12 +132,12 @@ class VariableInterpolator:
         is_set = bool(value) if operator[0].startswith(":") else value is not None
         if operator[0].endswith("+"):
             return self.interpolate(argument, missing, depth + 1) if is_set else ""
-        if is_set:
+        if is_set and not (operator[0].endswith("?") and found[0] in self.samples):
             return value or ""
         if operator[0].endswith("-"):
             return self.interpolate(argument, missing, depth + 1)
         missing[found[0]] = self.interpolate(argument, {}, depth + 1)
-        return ""
+        return value or ""
 
     def _value(self, name: str, missing: dict[str, str | None]) -> str:
         value = self._variables.get(name)
@@ -158,7 +161,8 @@ def read_env_file(
     if text is None:
         return None
     found: dict[str, str] = {}
-    interpolator = VariableInterpolator(LayeredVariables({} if variables is None else variables, found))
+    known = LayeredVariables({} if variables is None else variables, found)
+    interpolator = VariableInterpolator(known, project.samples if project else ())
     for binding in parse_stream(StringIO(text)):
         if binding.key and not binding.error:
             value, missing = binding.value or "", dict[str, str | None]()

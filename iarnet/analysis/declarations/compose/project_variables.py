@@ -3,6 +3,7 @@
 import re
 from collections.abc import Mapping
 from posixpath import dirname, join
+from typing import NamedTuple
 
 from iarnet.analysis.base import RepoFiles
 from iarnet.analysis.declarations.interpolation import read_env_file
@@ -19,7 +20,14 @@ _SAMPLE = re.compile(
 _PRODUCTION_BY_DEFAULT = re.compile(r"\$\{NODE_ENV:?-production\}")
 
 
-def load_compose_variables(files: RepoFiles, path: str, variables: Mapping[str, str]) -> dict[str, str]:
+class CommittedVariables(NamedTuple):
+    """Interpolation variables from the repository. `sample` is the path of their file if that is only a sample."""
+
+    values: Mapping[str, str]
+    sample: str = ""
+
+
+def load_compose_variables(files: RepoFiles, path: str, variables: Mapping[str, str]) -> CommittedVariables:
     """Return the committed interpolation variables for the Compose file at `path`. They can refer to `variables`.
 
     They come from `.env` if it exists. Otherwise they come from a sample of it, which users would copy before
@@ -27,28 +35,27 @@ def load_compose_variables(files: RepoFiles, path: str, variables: Mapping[str, 
     """
     directory, text = dirname(path), (files.text(path) or "")[:100_000]
     if (dotenv := read_env_file(files, join(directory, ".env"), variables)) is not None:
-        return dotenv
+        return CommittedVariables(dotenv)
     sample_names = [
         f"{form}{suffix}" for suffix in ENV_EXAMPLE_SUFFIXES for form in (".env.", "env.", ".env-", ".env_")
     ]
     env_files = set(_ENV_FILE_KEY.findall(text))
     candidates = (
-        read_env_file(files, join(directory, name), variables)
+        (name, read_env_file(files, join(directory, name), variables) or {})
         for name in (*sample_names, *(env_files if len(env_files) == 1 else ()))
     )
-    sample = next((values for values in candidates if values), None) or _best_sample(files, directory, text)
+    source, values = next((each for each in candidates if each[1]), None) or _best_sample(files, directory, text)
+    is_sample = source in sample_names or _SAMPLE.fullmatch(source)
     # A sample NODE_ENV is for development, where assets are built into a mounted directory. If the Compose file
     # defaults to production, keep that default, because the image includes the assets.
-    return {
-        name: value for name, value in sample.items() if name != "NODE_ENV" or not _PRODUCTION_BY_DEFAULT.search(text)
-    }
+    if _PRODUCTION_BY_DEFAULT.search(text):
+        values.pop("NODE_ENV", None)
+    return CommittedVariables(values, join(directory, source) if is_sample else "")
 
 
-def _best_sample(files: RepoFiles, directory: str, text: str) -> dict[str, str]:
-    """Return the sample (`sample.env`, `env-example-mysql`) that defines the most referenced variables."""
+def _best_sample(files: RepoFiles, directory: str, text: str) -> tuple[str, dict[str, str]]:
+    """Return the name and values of the sample (`sample.env`) that defines the most referenced variables."""
     referenced = set(_VARIABLE_REFERENCE.findall(text))
-    paths = (
-        join(directory, name) for name in sorted(list_file_names(files, directory or ".")) if _SAMPLE.fullmatch(name)
-    )
-    values = (read_env_file(files, path, {}) or {} for path in paths)
-    return max(values, key=lambda sample_values: len(referenced & sample_values.keys()), default={})
+    names = (name for name in sorted(list_file_names(files, directory or ".")) if _SAMPLE.fullmatch(name))
+    samples = ((name, read_env_file(files, join(directory, name), {}) or {}) for name in names)
+    return max(samples, key=lambda sample: len(referenced & sample[1].keys()), default=("", {}))

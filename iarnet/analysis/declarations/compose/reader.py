@@ -1,7 +1,7 @@
 """Detection of components and dependencies from Compose files (https://compose-spec.io)."""
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from posixpath import dirname, join
 from typing import Any
@@ -48,7 +48,13 @@ from iarnet.analysis.generated_secrets import fill_secret_file
 from iarnet.analysis.image_source_dirs import find_image_source_dir
 from iarnet.analysis.repo_files import IGNORED_DIRS
 from iarnet.errors import InvalidComponent
-from iarnet.models.analysis import OVERRIDE_MERGED_WARNING, AnalysisWarning, ComposeVariables, RequiredVariable
+from iarnet.models.analysis import (
+    OVERRIDE_MERGED_WARNING,
+    SAMPLE_VARIABLES_WARNING,
+    AnalysisWarning,
+    ComposeVariables,
+    RequiredVariable,
+)
 from iarnet.models.component import BuildSpec, EnvVar, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions, is_ipv4_address
 from iarnet.models.edge import Edge
@@ -141,6 +147,9 @@ def _profiles(name: str, service: YamlNode) -> set[str]:
     return {item.raw for item in spec["profiles"].items("profiles")} if "profiles" in spec else set()
 
 
+_LISTED_NAMES = 20
+
+
 @dataclass
 class _ProjectTranslator:
     files: RepoFiles
@@ -149,7 +158,8 @@ class _ProjectTranslator:
     declaration: DeclarationResult = field(default_factory=DeclarationResult)
     names: dict[str, str] = field(default_factory=dict)
     app_variables: LayeredVariables = field(init=False)
-    variables: Mapping[str, str] = field(init=False)
+    variables: LayeredVariables = field(init=False)
+    sample_path: str = field(init=False)
     aliases: dict[str, str] = field(default_factory=dict)
     jobs: set[str] = field(default_factory=set)
     services: dict[str, YamlNode] = field(default_factory=dict)
@@ -162,8 +172,10 @@ class _ProjectTranslator:
         # The top-level `.env` can select files in another directory, and still applies then.
         top_level = read_env_file(self.files, ".env", self.app_variables) if self.selected else None
         committed = load_compose_variables(self.files, self.path, self.app_variables)
-        self.variables = LayeredVariables(self.app_variables, top_level or {}, committed)
-        self.loader = ComposeProjectLoader(self.files, VariableInterpolator(self.variables))
+        self.variables = LayeredVariables(self.app_variables, top_level or {}, committed.values)
+        self.sample_path = committed.sample
+        samples = {*committed.values} - {*self.app_variables, *(top_level or ())} if committed.sample else set()
+        self.loader = ComposeProjectLoader(self.files, VariableInterpolator(self.variables, samples))
 
     def read(self) -> DeclarationResult:
         """Translate the project. If it is invalid while required variables are unset, report only those."""
@@ -235,15 +247,27 @@ class _ProjectTranslator:
     def _report_variables(self) -> None:
         """Record which application variables the project uses, and warn about those that have no value."""
         required = []
+        samples = {*self.loader.interpolation.samples}
         for name, use in self.loader.interpolation.missing.items():
             if use.message is None:
                 code, problem = "unset-variable", "is not set and defaults to an empty string, as in Compose"
             else:
-                required.append(RequiredVariable(name=name, message=use.message[:500], file=use.path, line=use.line))
-                code, problem = "required-variable", f"is required{use.message and f' ({use.message[:500]})'}"
+                remark = f"{self.sample_path} has only an example" if name in samples else ""
+                reason = ", ".join(filter(None, (use.message[:500], remark)))
+                required.append(RequiredVariable(name=name, message=reason, file=use.path, line=use.line))
+                code, problem = "required-variable", f"is required{reason and f' ({reason})'}"
             message = f"${{{name}}} {problem}. Set it with --env {name}=VALUE or `iarnet env set`."
             self.declaration.warnings.append(
                 AnalysisWarning(code=code, message=message, file=use.path, line=use.line)
+            )
+        if used := sorted(samples & self.variables.used - {each.name for each in required}):
+            names = ", ".join(used[:_LISTED_NAMES]) + (" and others" if len(used) > _LISTED_NAMES else "")
+            message = (
+                f"There is no .env, so the example values in {self.sample_path} are used for {names}. Set your own "
+                "with --env-file or `iarnet env import`."
+            )
+            self.declaration.warnings.append(
+                AnalysisWarning(code=SAMPLE_VARIABLES_WARNING, message=message, file=self.sample_path)
             )
         self.declaration.compose_variables = ComposeVariables(
             components=tuple(self.names.values()),

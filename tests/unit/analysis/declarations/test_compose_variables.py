@@ -65,6 +65,21 @@ def test_all_missing_variables_are_reported_with_message_and_line() -> None:
     assert "iarnet env set shop A=VALUE B=VALUE EMPTY=VALUE C=VALUE" in refused.value.hint
 
 
+@pytest.mark.parametrize("sample", [".env.example", "sample.env"])
+def test_sample_supplies_only_optional_variables_and_says_so(sample: str) -> None:
+    compose = service("image: app", "environment:", "  KEY: ${KEY:?choose one}", "  ZONE: $ZONE")
+    files = {"compose.yaml": compose, sample: "KEY=changeme\nZONE=west\nUNUSED=1\n"}
+    [missing] = analyze_files(files).compose_variables.missing
+    assert (missing.name, missing.message) == ("KEY", f"choose one, {sample} has only an example")
+
+    analysis = analyze_files(files, KEY="mine")
+    assert not analysis.compose_variables.missing
+    assert read_env(analysis) == {"web": {"KEY": "mine", "ZONE": "west"}}
+    [warning] = [each for each in analysis.warnings if each.code == "sample-variables"]
+    assert f"{sample} are used for ZONE." in warning.message
+    assert not analyze_files(files | {".env": "KEY=committed\n"}).compose_variables.missing
+
+
 @pytest.mark.parametrize("line", ["image: ${A:?}", "build: apps/x${A:?}", "ports: ['x${A:?}']\n    image: app"])
 def test_missing_variable_is_reported_instead_of_its_consequences(line: str) -> None:
     analysis = analyze_files({"compose.yaml": service(line), **DOCKERFILE})
