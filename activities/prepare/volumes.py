@@ -6,8 +6,10 @@ from iarnet.errors import ConfirmationRequired
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
-from iarnet.models.volume import VolumeRecord
+from iarnet.models.volume import VolumeRecord, build_volume_key
+from iarnet.planning.data_location import is_volume_of
 from iarnet.planning.volume_identity import (
+    ImageChange,
     VolumeHistory,
     assign_volume_keys,
     describe_volume_changes,
@@ -45,7 +47,7 @@ class VolumeResolver:
         Raises:
             ConfirmationRequired: Data would be left behind. A dry run only reports that.
         """
-        if current and current.components == revision.components:
+        if current and (current.components, current.images) == (revision.components, revision.images):
             return ()
         request = prepare.request
         changes = describe_volume_changes(revision.components, await self._load_history(revision, current))
@@ -72,13 +74,20 @@ class VolumeResolver:
         before = current.components if current else ()
         predecessors = find_predecessors(revision.components, before)
         image_paths: dict[str, Collection[str]] = {}
+        image_changes: dict[str, ImageChange] = {}
         for component in revision.components:
-            old = predecessors.get(component.name)
-            if current and old and (keys := find_unmounted_paths(component, old).values()):
+            if current is None or (old := predecessors.get(component.name)) is None:
+                continue
+            declared = {build_volume_key(component.name, volume) for volume in component.volumes}
+            own = [record for record in records if is_volume_of(old, record.key)]
+            old_image, new_image = current.images[old.name], revision.images[component.name]
+            may_lose_volume = old_image != new_image and any(record.key not in declared for record in own)
+            if may_lose_volume or find_unmounted_paths(component, old):
+                change = ImageChange(await self._inspect(old_image, own) or (), await self._inspect(new_image, own))
                 # The new image may not be built or pulled yet. Then assume that it declares the same paths.
-                images = (revision.images[component.name], current.images[old.name])
-                image_paths[component.name] = await self._inspect(images, [r for r in records if r.key in keys])
-        return VolumeHistory(before, earlier, {record.key for record in records}, image_paths)
+                image_paths[component.name] = change.before if change.after is None else change.after
+                image_changes[component.name] = change
+        return VolumeHistory(before, earlier, {record.key for record in records}, image_paths, image_changes)
 
     async def _list_earlier_components(self, revision: Revision, current: Revision | None) -> list[Component]:
         """Return the components of all revisions, deployed and newer ones first, if anything is added."""
@@ -92,12 +101,11 @@ class VolumeResolver:
         revisions = sorted(await self._store.revisions.list(revision.app), key=lambda r: r.number not in deployed)
         return [component for each in revisions for component in each.components]
 
-    async def _inspect(self, images: Sequence[str], records: Sequence[VolumeRecord]) -> Collection[str]:
-        """Return the `VOLUME` paths of the first image that a provider of these volumes has."""
+    async def _inspect(self, image: str, records: Sequence[VolumeRecord]) -> Collection[str] | None:
+        """Return the image's `VOLUME` paths, or None if no provider of these volumes has the image."""
         active = {state.info.id for state in await self._store.providers.list_states() if state.status == "active"}
         holders = [p for p in self._providers.all() if p.info.id in active & {r.provider_id for r in records}]
-        for image in images:
-            for provider in holders:
-                if (paths := await provider.list_image_volume_paths(image)) is not None:
-                    return paths
-        return ()
+        for provider in holders:
+            if (paths := await provider.list_image_volume_paths(image)) is not None:
+                return paths
+        return None

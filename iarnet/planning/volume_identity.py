@@ -23,6 +23,14 @@ _Mounts = Sequence[tuple[Component, Volume]]
 
 
 @dataclass(frozen=True)
+class ImageChange:
+    """The `VOLUME` paths of a component's old and new image. `after` is None until that is built or pulled."""
+
+    before: Collection[str]
+    after: Collection[str] | None
+
+
+@dataclass(frozen=True)
 class VolumeHistory:
     """The past components and existing volumes of an application.
 
@@ -32,12 +40,14 @@ class VolumeHistory:
         stored: The keys of the volumes that exist.
         image_paths: The paths that the image declares with `VOLUME`, by the name of each new component that drops a
             mount.
+        image_changes: The changes of image, by the name of each new component whose data may depend on one.
     """
 
     current: Sequence[Component] = ()
     earlier: Sequence[Component] = ()
     stored: Collection[str] = ()
     image_paths: Mapping[str, Collection[str]] = field(default_factory=dict)
+    image_changes: Mapping[str, ImageChange] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -145,6 +155,15 @@ def describe_volume_changes(components: Sequence[Component], history: VolumeHist
             else:
                 is_unclear = adds_volume or (is_data and (new is not None or adds_component))
                 (unconfirmed if is_unclear else notes)[key] = f"{place} is left behind with its contents"
+        if new and (change := history.image_changes.get(new.name)):
+            for path, key in _list_image_dependent_volumes(new, old, change, history):
+                text = f"volume {key} ({path} in {old.name}) is left behind with its contents"
+                if change.after is None:
+                    # Confirming every build would teach users to always confirm, so only a removed mount needs it.
+                    reason = "unless the new image, which is not built or pulled yet, declares that path with VOLUME"
+                    (unconfirmed if key in volumes else notes)[key] = f"{text} {reason}"
+                elif path not in change.after:
+                    unconfirmed[key] = f"{text}, because the new image does not declare that path with VOLUME"
     if not history.current:  # the application may have been deleted with its volumes kept
         left = {key: f"volume {key} is left behind with its contents" for key in sorted({*history.stored} - mounted)}
         (unconfirmed if adds_volume or not mounted else notes).update(left)
@@ -237,6 +256,20 @@ def _inherit_image_volumes(
     declared = {*history.image_paths.get(component.name, ()), *predecessor.image_volumes.keys}
     unmounted = find_unmounted_paths(component, predecessor)
     return [(path, key) for path, key in unmounted.items() if path in declared and key not in taken]
+
+
+def _list_image_dependent_volumes(
+    component: Component, predecessor: Component, change: ImageChange, history: VolumeHistory
+) -> Iterator[tuple[str, str]]:
+    """Yield the paths and keys of the volumes that `component` keeps only if its image has the old `VOLUME` paths."""
+    taken = {*(volume.path for volume in component.volumes), *component.container.tmpfs}
+    declared = {build_volume_key(component.name, volume) for volume in component.volumes}
+    unmounted = find_unmounted_paths(component, predecessor)
+    owner = predecessor.image_volumes.owner or predecessor.name
+    for path in sorted({*change.before} - taken):
+        key = unmounted.get(path) or build_image_volume_key(owner, 0, path)
+        if key in history.stored and key not in declared:
+            yield path, key
 
 
 def _is_mounted(component: Component, key: str, history: VolumeHistory) -> bool:

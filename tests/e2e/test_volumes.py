@@ -12,6 +12,7 @@ from tests.contract.docker_engine import IMAGE
 from tests.e2e.busybox import application, worker
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import NodeProcess, until
+from tests.e2e.repository import repository
 from tests.e2e.test_remote_provider import without_engine
 from tests.e2e.threaded_relay import run_relay
 
@@ -144,3 +145,26 @@ def test_application_waits_for_its_data_until_it_is_given_up(
         assert "VolumeUnavailable" in node.cli("volumes", "rm", "pinned/db/data", "--yes").err
         node.ok("volumes", "rm", "pinned/db/data", "--yes", "--force")
         assert node.ok("--json", "volumes", "ls").json == {"volumes": []}
+
+
+def test_image_that_drops_a_volume_needs_confirmation(running: NodeProcess, repositories: Path, image: str) -> None:
+    app = f"dropped-{running.name}"
+    dockerfile = f'FROM {IMAGE}\nVOLUME /store\nCMD ["sleep", "1000000"]\n'
+    compose = f"services:\n  pulled:\n    image: {image}\n    command: sleep 1000000\n  built:\n    build: built\n"
+    source = repository(repositories / "dropped", **{"compose.yaml": compose, "built/Dockerfile": dockerfile})
+    running.ok("deploy", source.url, "--name", app)
+    before = running.instances(app)
+
+    source.replace("compose.yaml", image, IMAGE).replace("built/Dockerfile", "VOLUME /store\n", "").commit()
+    notes = running.ok("--json", "plan", app).json["notes"]
+    assert not [note for note in notes if "keeps the contents" in note]
+    refused = json.loads(running.cli("--json", "deploy", app).err)["error"]
+    assert refused["code"] == "ConfirmationRequired"
+    for place in ("(/lib/store/data in pulled) is left behind", "(/store in built) is left behind"):
+        assert place in refused["message"]
+        assert any(place in note for note in notes)
+    assert running.instances(app) == before
+
+    running.ok("deploy", app, "--orphan-volumes")
+    running.ok("deploy", app, "--set", "built.env.MODE=b", "--set", "pulled.env.MODE=b")
+    running.ok("delete", app, "--yes", "--delete-data")

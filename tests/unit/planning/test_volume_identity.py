@@ -6,7 +6,7 @@ import pytest
 
 from iarnet.models.component import Component, Volume
 from iarnet.models.volume import build_image_volume_key, build_volume_key
-from iarnet.planning.volume_identity import VolumeHistory, assign_volume_keys, describe_volume_changes
+from iarnet.planning.volume_identity import ImageChange, VolumeHistory, assign_volume_keys, describe_volume_changes
 
 IMAGE_KEY = build_image_volume_key("db", 0, "/data")
 
@@ -122,3 +122,10 @@ def test_kept_data_of_a_deleted_application_is_not_left_behind_silently() -> Non
 def test_directory_stays_seeded_without_committed_files() -> None:
     [web], _ = deploy([binding("web")], [binding("web", seed=None)])
     assert web.volumes[0].seed == "directory"
+
+
+@pytest.mark.parametrize(("after", "counts"), [(["/data"], (0, 0)), (["/other"], (0, 1)), (None, (1, 0))])
+def test_new_image_must_declare_the_path_of_an_image_volume(after: list[str] | None, counts: tuple[int, int]) -> None:
+    history = VolumeHistory([bare("db")], stored={IMAGE_KEY}, image_changes={"db": ImageChange(["/data"], after)})
+    changes = describe_volume_changes([bare("db")], history)
+    assert (len(changes.notes), len(changes.unconfirmed)) == counts
