@@ -24,6 +24,7 @@ from iarnet.planning.desired_state import (
 )
 from iarnet.planning.override_merge import merge_overrides, with_pending_overrides
 from iarnet.planning.partial_deploy import build_partial_revision, validate_skipped_overrides
+from iarnet.planning.plan_notes import describe_proxied_services
 from iarnet.providers.base import Providers
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
@@ -118,7 +119,9 @@ class RevisionResolver:
         """Return the warnings from the analysis of the revision, except those that are notes of its plan."""
         app = await self._store.apps.get(revision.app)
         _, analysis = await self._load_analysis(app, revision.commit, revision.settings)
-        return tuple(warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
+        services = [c for c in revision.components if c.name in analysis.compose_variables.components]
+        warnings = (warning for warning in analysis.warnings if warning.code not in PLAN_NOTE_WARNINGS)
+        return (*warnings, *describe_proxied_services(services))
 
     async def _resolve_requested(self, prepare: PrepareChangeInput) -> TargetRevision:
         request = prepare.request

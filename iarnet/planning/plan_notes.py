@@ -2,10 +2,12 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
 from iarnet.models.plan import Operation
+from iarnet.models.traffic import HTTP_PROTOCOLS
 from iarnet.models.volume import VolumeRecord
 
 
@@ -98,3 +100,16 @@ def unremovable_instance_notes(actual: Iterable[Instance], unreachable: Collecti
 def _describe_old_instance(operation: Operation, removed: Mapping[str, Operation]) -> str:
     others = {removed[id].component for id in operation.after if id in removed} - {operation.component}
     return f"the old instance of {', '.join(sorted(others))}" if others else "the old instance"
+
+
+def describe_proxied_services(services: Sequence[Component]) -> list[AnalysisWarning]:
+    """Return a notice about how traffic between Compose services differs from a direct connection."""
+    proxied = [c.name for c in services if any(port.protocol in HTTP_PROTOCOLS for port in c.ports)]
+    if len(services) < 2 or not proxied:
+        return []
+    message = (
+        f"Unlike in Docker Compose, traffic to {', '.join(proxied)} passes through an HTTP proxy. A client that "
+        "half-closes its connection gets no response, a server that speaks first is delayed, and a port that opens "
+        "late must be declared. To forward a port as plain TCP, set `app_protocol: tcp`."
+    )
+    return [AnalysisWarning(code="proxied-traffic", message=message, severity="info")]

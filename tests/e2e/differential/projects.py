@@ -105,8 +105,10 @@ PROJECTS: Mapping[str, Project] = {
             "foreign name": "client: " + get("one:8080/cgi-bin/echo", "--header 'Host: shop.example'"),
             "name of the other": "client: " + get("one:8080/cgi-bin/echo", "--header 'Host: two:8080'"),
             "body": "client: " + get("two:8080/cgi-bin/echo", "--header 'X-Custom: a b' --post-data k=v"),
-            "HTTP/1.0": r"client: printf 'GET / HTTP/1.0\r\n\r\n' | nc -w 3 two 8080 | tail -n 1",
+            "HTTP/1.0": r"""client: nc two 8080 -e sh -c 'printf "GET / HTTP/1.0\r\n\r\n"; cat >/x'; tail -1 /x""",
+            "half-close": r"client: printf 'GET /cgi-bin/echo HTTP/1.0\r\n\r\n' | nc two 8080 | tail -n 1",
         },
+        reported={"half-close": "half-closes its connection"},
     ),
     "nginx-upstream": Project(
         compose(
@@ -257,7 +259,7 @@ PROJECTS: Mapping[str, Project] = {
             },
         ),
         probes={
-            "server speaks first": "client: for name in first second; do nc $name 7000 -e sh -c 'cat > /got'; cat /got; done",
+            "server speaks first": "client: for n in first second; do nc $n 7000 -e sh -c 'cat >>/x'; done; cat /x",
             "datagram": "first: python /raw.py second send",
         },
     ),
