@@ -92,6 +92,25 @@ def test_program_and_repository_both_change_mounted_files(
     assert list_engine_objects(docker_url, app) == []
 
 
+def test_program_replaces_mounted_directories(running: NodeProcess, repositories: Path) -> None:
+    app = f"linked-{running.name}"
+    compose = f'services:\n  web: {{image: {IMAGE}, command: [sleep, "1000000"], volumes: ["./site:/site"]}}\n'
+    pages = [f"site/{name}/deep/page" for name in ("dangling", "linked", "file", "plain")]
+    source = repository(repositories / "linked", **{"compose.yaml": compose}, **dict.fromkeys(pages, "one\n"))
+    running.ok("deploy", source.url, "--name", app)
+    script = "mv linked mine && ln -s mine linked && rm -r dangling file && ln -s /nowhere dangling && touch file"
+    running.ok("exec", app, "web", "--", "sh", "-c", f"cd /site && {script}")
+
+    for page in pages:
+        source.write(page, "two\n")
+    source.commit()
+    notes = " ".join(running.ok("deploy", app).out.split())
+    assert f"repository changed {', '.join(f'/{page}' for page in sorted(pages[:3]))}." in notes
+    read = running.ok("exec", app, "web", "--", "cat", "/site/mine/deep/page", "/site/plain/deep/page")
+    assert read.out.split() == ["one", "two"]
+    running.ok("delete", app, "--yes", "--delete-data")
+
+
 def test_terminal_is_asked_before_data_is_left_behind(running: NodeProcess, repositories: Path) -> None:
     app = f"asked-{running.name}"
     source = application(repositories / "asked", worker("db", volumes="{data: /data}"))

@@ -8,7 +8,7 @@ import tarfile
 import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import IO
+from typing import IO, Any
 
 import docker
 
@@ -18,6 +18,7 @@ from iarnet.providers.docker.file_merge import DIRECTORY
 ArchiveEntry = tuple[tarfile.TarInfo, IO[bytes] | None]
 
 _CHUNK_BYTES = 1 << 20
+_MODE_DIRECTORY = 1 << 31  # the engine reports modes as Go's `fs.FileMode`
 
 
 class ContainerArchive:
@@ -29,11 +30,20 @@ class ContainerArchive:
 
     def resolve(self, path: str) -> str | None:
         """Return the path, or its target if it is a symbolic link. Return None if it does not exist."""
+        status = self._stat(path)
+        return (status["linkTarget"] or path) if status else None
+
+    def is_directory(self, path: str) -> bool:
+        """Return whether the path is a directory. A symbolic link to one is not."""
+        status = self._stat(path)
+        return bool(status and status["mode"] & _MODE_DIRECTORY)
+
+    def _stat(self, path: str) -> dict[str, Any] | None:
         try:
             response = send_engine_request(self._client, "HEAD", self._url, params={"path": path})
         except docker.errors.NotFound:
             return None
-        return json.loads(base64.b64decode(response.headers["X-Docker-Container-Path-Stat"]))["linkTarget"] or path
+        return dict(json.loads(base64.b64decode(response.headers["X-Docker-Container-Path-Stat"])))
 
     @contextmanager
     def download(self, path: str | None) -> Iterator[tarfile.TarFile]:

@@ -70,7 +70,9 @@ def merge_files(
             continue
         if now != ABSENT:
             in_use.update(list_parents(path))
-    blocked = set(merge.conflicts)
+    # Nothing is written below a file or link that the program put in place of a directory.
+    replaced = {path for path in current.keys() - changed if _content(current[path]) != DIRECTORY}
+    blocked = {*merge.conflicts, *replaced}
     merge.conflicts += [path for path in merge.writes if not blocked.isdisjoint(list_parents(path))]
     merge.writes = sorted(set(merge.writes) - set(merge.conflicts))
     return merge

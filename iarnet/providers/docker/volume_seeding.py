@@ -9,6 +9,7 @@ import posixpath
 import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from typing import NamedTuple
 
 import docker
@@ -298,11 +299,19 @@ def _write_manifest(
 
 
 def _read_versions(files: ContainerArchive, paths: Sequence[str]) -> dict[str, str]:
-    """Return the volume's versions at and below `paths`, without reading the rest of a large volume."""
+    """Return the volume's versions at and below `paths`, without reading the rest of a large volume.
+
+    A file or link in place of a parent directory is returned instead, because the engine would follow the link.
+    """
     versions: dict[str, str] = {}
     if paths and files.is_empty(_VOLUME):
         return versions
-    for root in select_subtrees(paths, _MAX_DOWNLOADS):
+    is_directory = cache(lambda path: files.is_directory(f"{_VOLUME}/{path}"))
+    roots = {
+        next((parent for parent in reversed(list_parents(root)) if not is_directory(parent)), root)
+        for root in select_subtrees(paths, _MAX_DOWNLOADS)
+    }
+    for root in roots:
         with files.download(f"{_VOLUME}/{root}") as archive:
             parent = posixpath.dirname(root)
             versions |= {posixpath.join(parent, each.name): compute_version(archive, each) for each in archive}

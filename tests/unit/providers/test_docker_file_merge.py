@@ -49,6 +49,11 @@ def test_directory_goes_away_only_without_files_of_the_program() -> None:
     assert merge({}, base, {"d": "mine:644"}) == FileMerge(conflicts=["d", "d/f"])
 
 
+def test_nothing_is_written_below_a_link_of_the_program() -> None:
+    base = {"d": DIR, "d/f": "a:644", "d/old": "a:644"}
+    assert merge(base, {"d": DIR, "d/f": "b:644"}, {"d": "link:777"}) == FileMerge(conflicts=["d/f"])
+
+
 def test_subtrees_are_as_deep_as_the_limit_allows() -> None:
     paths = ["a/b/1", "a/b/2", "a/c", "a/c/3"]
     assert [select_subtrees(paths, limit) for limit in (3, 2, 1)] == [paths[:3], ["a/b", "a/c"], ["a"]]
