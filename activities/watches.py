@@ -106,8 +106,11 @@ class WatchActivities:
         """Start a change workflow. Return False if another change is running, so the caller retries later.
 
         If an interrupted change was stopping or deleting the application, it is stopped regardless of the request.
+        An application that is not meant to run is never started: the request may come from a watch that was reset.
         """
         app = await self._store.apps.get(request.app)
+        if app.status in ("idle", "stopped") and request.cause != "stop":
+            return True
         last_attempted = [revision.number for revision in await self._store.revisions.list(app.name, limit=1)]
         request = _match_last_intent(request, app, next(iter(last_attempted), None))
         requester = _requester_id()

@@ -5,11 +5,14 @@ import json
 import subprocess
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 import httpx
 import psutil
 import pytest
-from temporalio.client import Client
+from temporalio.api.common.v1 import WorkflowExecution
+from temporalio.api.workflowservice.v1 import ResetWorkflowExecutionRequest
+from temporalio.client import Client, WorkflowFailureError, WorkflowHandle
 from temporalio.common import RawValue
 
 from tests.e2e.command_line import run_cli
@@ -23,6 +26,10 @@ pytestmark = [pytest.mark.e2e, pytest.mark.docker]
 APP = """
 components:
   web: {kind: web, image: busybox:stable, command: httpd -f -p 8081 -h /etc, ports: [8081]}
+"""
+STATEFUL_APP = """
+components:
+  web: {kind: web, image: busybox:stable, command: httpd -f -p 8081 -h /etc, ports: [8081], volumes: {data: /data}}
 """
 CANARY = "canary-5d1c9e"
 WORKFLOWS = "api/v1/namespaces/iarnet/workflows"
@@ -173,3 +180,52 @@ def test_codec_server_needs_the_token_or_the_key_of_the_web_ui(running: NodeProc
     assert (refused.status_code, refused.headers.get("access-control-allow-origin")) == (403, None)
     assert settings["ui_codec_path"] not in HTTP.get(f"{settings['ui']}/api/v1/settings").text
     assert settings["ui_codec_path"] not in running.log.read_text()
+
+
+async def list_reset_points(run: WorkflowHandle[Any, Any]) -> list[int]:
+    events = (await run.fetch_history()).events
+    return [e.event_id for e in events if e.HasField("workflow_task_completed_event_attributes")]
+
+
+async def reset_run(client: Client, run: WorkflowHandle[Any, Any], event_id: int) -> WorkflowHandle[Any, Any]:
+    response = await client.workflow_service.reset_workflow_execution(
+        ResetWorkflowExecutionRequest(
+            namespace=client.namespace,
+            workflow_execution=WorkflowExecution(workflow_id=run.id, run_id=run.run_id or ""),
+            workflow_task_finish_event_id=event_id,
+            request_id=uuid4().hex,
+        )
+    )
+    return client.get_workflow_handle(run.id, run_id=response.run_id)
+
+
+async def test_reset_of_a_finished_change_has_no_effect(
+    running: NodeProcess, outsider: Client, tmp_path: Path
+) -> None:
+    url = repository(tmp_path / "ledger", iarnet_DOT_yaml=STATEFUL_APP).url
+    finished = []
+    for command in (
+        ("deploy", url, "--name", "ledger", "--set", "web.env.MODE=old"),
+        ("stop", "ledger"),
+        ("delete", "ledger", "--yes", "--delete-data"),
+    ):
+        running.ok(*command)
+        run_id = (await outsider.get_workflow_handle("change.ledger").describe()).run_id
+        finished.append(outsider.get_workflow_handle("change.ledger", run_id=run_id))
+    secrets = tmp_path / "secrets.env"
+    secrets.write_text(f"PASSWORD={CANARY}\n")
+    running.ok("deploy", url, "--name", "ledger", "--secret-env-file", str(secrets))
+    running.ok("exec", "ledger", "web", "touch", "/data/entry")
+    deployments = running.api("GET", "/api/v1/apps/ledger/deployments").json()
+
+    for run in reversed(finished):
+        for event_id in await list_reset_points(run):
+            with pytest.raises(WorkflowFailureError):
+                await (await reset_run(outsider, run, event_id)).result()
+
+    assert running.api("GET", "/api/v1/apps/ledger/deployments").json() == deployments
+    assert (await outsider.get_workflow_handle("watch.ledger").describe()).close_time is None
+    running.ok("deploy", "ledger", "--set", "web.env.REPLACED=yes")
+    script = 'ls /data; echo "$PASSWORD ${MODE:-new}"'
+    assert running.ok("exec", "ledger", "web", "--", "sh", "-c", script).out.split() == ["entry", CANARY, "new"]
+    running.ok("delete", "ledger", "--yes", "--delete-data")

@@ -29,6 +29,8 @@ from tests.replay.histories import history_text
 from tests.stores import new_store
 from workers.payload_codec import create_data_converter
 from workers.temporal.input_authentication import InputAuthenticationInterceptor
+from workflows.registry import WORKFLOWS
+from workflows.runtime.input_authentication import SINGLE_RUN_WORKFLOWS
 
 KEY = b"k" * 32
 TIMEOUT = timedelta(seconds=60)
@@ -287,3 +289,8 @@ async def test_holder_keeps_an_input_after_it_expires(installation: Installation
     assert await claim_input(late) == ""
     assert await claim_input(claim) == await claim_input(late) == claim.receipt
     assert await claim_input(claim.model_copy(update={"holder": "second"})) == ""
+
+
+def test_only_watches_can_be_reset() -> None:
+    names = {each.__name__ for each in WORKFLOWS}
+    assert {name for name in names if not name.endswith("Watch")} == SINGLE_RUN_WORKFLOWS

@@ -45,6 +45,11 @@ from workflows.runtime.cancellation import is_cancel_requested, shield_from_canc
 from workflows.runtime.interceptor import require_single_input
 from workflows.unknown_workflow import UnknownWorkflow
 
+SINGLE_RUN_WORKFLOWS = frozenset(
+    {"ImportApp", "AnalyzeApp", "PlanChange", "SelectProviders", "DeployApp", "StopApp", "DeleteApp", "Reconcile"}
+)
+"""The workflows that carry out one request. Only their first run can execute activities, so a reset has no effect."""
+
 
 class AuthenticatingWorkflowInbound(WorkflowInboundInterceptor):
     """Interceptor that fails a run or an update, and drops a signal, unless its input is authentic and unused."""
@@ -156,13 +161,22 @@ def _is_expired(argument: BoundInput, used_at: datetime) -> bool:
     return used_at.timestamp() - argument.issued_at > INPUT_LIFETIME.total_seconds()
 
 
+def _get_authorized_run_id() -> str:
+    """Return the ID of the only run for which a worker executes this run's activities.
+
+    Anyone who reaches Temporal can reset a finished run. The new run and its continuations have other IDs.
+    """
+    info = workflow.info()
+    return info.first_execution_run_id if info.workflow_type in SINGLE_RUN_WORKFLOWS else info.run_id
+
+
 class _BindingOutbound(WorkflowOutboundInterceptor):
     def start_activity(self, input: StartActivityInput) -> workflow.ActivityHandle[Any]:
-        input.args = bind_arguments(input.args, "activity", input.activity, workflow.info().run_id)
+        input.args = bind_arguments(input.args, "activity", input.activity, _get_authorized_run_id())
         return super().start_activity(input)
 
     def start_local_activity(self, input: StartLocalActivityInput) -> workflow.ActivityHandle[Any]:
-        input.args = bind_arguments(input.args, "activity", input.activity, workflow.info().run_id)
+        input.args = bind_arguments(input.args, "activity", input.activity, _get_authorized_run_id())
         return super().start_local_activity(input)
 
     async def start_child_workflow(self, input: StartChildWorkflowInput) -> workflow.ChildWorkflowHandle[Any, Any]:

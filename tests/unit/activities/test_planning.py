@@ -117,15 +117,15 @@ class PlanningHarness:
             AnalyzeRequest(app="shop"),
         )
 
-    async def request_change(self, cause: ChangeCause) -> tuple[str, int | None]:
-        """Return the change that starts when a watch or the startup sweep requests one."""
+    async def request_change(self, cause: ChangeCause) -> tuple[str, int | None] | None:
+        """Return the change that starts when a watch or the startup sweep requests one, if any."""
         recorder = RecordingClient()
         monitors = ProviderMonitorRegistry(unexpected_monitor)
         client = cast(Client, recorder)
         activities = WatchActivities(self.store, self.registry, monitors, client, clock)
         assert await activities.start_change(ChangeRequest(app="shop", cause=cause, fetch=False))
-        [change] = recorder.changes
-        return change
+        assert len(recorder.changes) <= 1
+        return next(iter(recorder.changes), None)
 
     async def begin(self, request: ChangeRequest, **fields: Any) -> PrepareChangeInput:
         begin = BeginChangeInput(app="shop", cause=request.cause, workflow_id="change.shop", run_id=str(clock()))
@@ -268,6 +268,20 @@ async def test_healing_requests_deployed_revision(
     await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
     await harness.deploy(ChangeRequest(app="shop"))
     assert await harness.request_change(cause) == ("DeployApp", 1)
+
+
+@pytest.mark.parametrize("cause", ["heal", "recover", "migrate"])
+async def test_healing_never_starts_an_idle_or_stopped_app(
+    harness: PlanningHarness, tmp_path: Path, cause: ChangeCause
+) -> None:
+    """A health watch that was reset repeats its old requests."""
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    assert await harness.request_change(cause) is None
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.store.apps.set_status("shop", "stopped")
+    assert await harness.request_change(cause) is None
+    assert await harness.request_change("stop") == ("StopApp", None)
 
 
 async def test_healing_requests_last_attempted_revision_if_none_succeeded(
