@@ -44,10 +44,13 @@ def run_cli(words: Sequence[str], environment: dict[str, str], directory: Path, 
         outputs = {stream: f"{folder}/{stream}" for stream in ("out", "err")}
         request = {"words": words, "environment": environment, "directory": str(directory), **outputs}
         print(json.dumps(request), file=server.stdin, flush=True)
-        if not select([server.stdout], [], [], timeout_s)[0]:
+        try:
+            select([server.stdout], [], [], timeout_s)
+        finally:
+            # Also when the test is interrupted: an unread status would be taken for the next command's.
             for call in psutil.Process(server.pid).children():
                 call.kill()
-        code = int(server.stdout.readline())
+            code = int(server.stdout.readline())
         return CommandResult(code, *(Path(file).read_text() for file in outputs.values()))
 
 

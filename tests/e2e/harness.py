@@ -200,10 +200,10 @@ class NodeProcess:
     def namespace(self) -> str:
         return self.extra.get("IARNET_TEMPORAL__NAMESPACE", "iarnet")
 
-    def temporal(self, *words: str, timeout_s: float = 60.0) -> CommandResult:
+    def temporal(self, *words: str, timeout_s: float = 60.0, use_codec: bool = True) -> CommandResult:
         """Run the Temporal CLI against this node's server, through its codec server while its API is up."""
         codec = {}
-        if self.process and not self.is_dead and (self.data / "address").exists():
+        if use_codec and self.process and not self.is_dead and (self.data / "address").exists():
             codec = {
                 "TEMPORAL_CODEC_ENDPOINT": f"{self.url}/api/v1/codec",
                 "TEMPORAL_CODEC_AUTH": f"Bearer {self.token}",

@@ -20,7 +20,8 @@ def measure_resume_s(node: NodeProcess, app: str, since: datetime) -> float:
 
 
 def _query_workflow(node: NodeProcess, verb: str, app: str) -> str:
-    return node.temporal("workflow", verb, "--workflow-id", f"change.{app}", "--output", "json").out
+    # The codec server is part of the node, which may still be starting.
+    return node.temporal("workflow", verb, "--workflow-id", f"change.{app}", "--output", "json", use_codec=False).out
 
 
 def _time(text: str) -> datetime:

@@ -231,6 +231,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterat
         yield Cluster(node, engines, image, tmp_path)
 
 
+@pytest.mark.timeout(1200)  # about 25 changes
 @pytest.mark.parametrize("provider", [LOCAL, SECOND])
 def test_markers_survive_any_sequence_of_changes(cluster: Cluster, provider: str) -> None:
     bounds = settings(

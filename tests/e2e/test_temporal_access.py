@@ -199,6 +199,7 @@ async def reset_run(client: Client, run: WorkflowHandle[Any, Any], event_id: int
     return client.get_workflow_handle(run.id, run_id=response.run_id)
 
 
+@pytest.mark.slow
 async def test_reset_of_a_finished_change_has_no_effect(
     running: NodeProcess, outsider: Client, tmp_path: Path
 ) -> None:

@@ -155,13 +155,13 @@ async def test_reads_sockets_from_host_if_image_lacks_cat(harness: DockerHarness
 
 
 async def test_exhausted_pool_raises_insufficient_capacity(harness: DockerHarness) -> None:
-    harness.client.create_network("filler", ipam=_ipam("10.213.0.0/26"), labels={OWNER_LABEL: harness.owner})
-    full = _provider(harness, network_pool="10.213.0.0/26")
-    with pytest.raises(InsufficientCapacity, match=r"10\.213\.0\.0/26"):
+    harness.client.create_network("filler", ipam=_ipam("10.213.0.0/25"), labels={OWNER_LABEL: harness.owner})
+    full = _provider(harness, network_pool="10.213.0.0/25")
+    with pytest.raises(InsufficientCapacity, match=r"10\.213\.0\.0/25"):
         await full.deploy(instance_spec(harness))
-    next_one = _provider(harness, network_pool="10.213.0.0/25")
+    next_one = _provider(harness, network_pool="10.213.0.0/24")
     instance = await next_one.deploy(instance_spec(harness))
-    assert ip_address(instance.address or "") in ip_network("10.213.0.64/26")
+    assert ip_address(instance.address or "") in ip_network("10.213.0.128/25")
     await full.aclose()
     await next_one.aclose()
 

@@ -691,10 +691,10 @@ async def test_https_with_custom_ca_bundle(tmp_path: Path, git_server: GitHttpSe
 async def test_connects_to_the_checked_addresses(
     tmp_path: Path, git_server: GitHttpServer, repo: Repo, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def checked(host: str, port: int, *, allow_private: bool) -> tuple[str, ...]:
+    async def checked(host: str, port: int, *, allow_private: bool, hint: str) -> tuple[str, ...]:
         return ("127.0.0.1",)
 
-    monkeypatch.setattr("iarnet.sources.remote.resolve_repository_host", checked)
+    monkeypatch.setattr("iarnet.sources.remote.resolve_host_addresses", checked)
     git = GitSource(url=f"http://name-without-address.invalid:{git_server.port}/repo/.git")
     assert await permissive_store(tmp_path).resolve(git) == repo.git("rev-parse", "HEAD")
 

@@ -113,7 +113,9 @@ def test_every_activity_call_sets_timeouts() -> None:
     started = [
         (path, function, call)
         for path, function, name, call in find_calls("workflows")
-        if name.rpartition(".")[2].startswith(("execute_", "start_")) and "activity" in name
+        if name.rpartition(".")[2].startswith(("execute_", "start_"))
+        and "activity" in name
+        and function != name.rpartition(".")[2]  # an interceptor passes on a call that already has its timeouts
     ]
     assert started
     for path, function, call in started:

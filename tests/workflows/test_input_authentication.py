@@ -215,6 +215,8 @@ async def test_operator_input_is_single_use(installation: Installation) -> None:
 async def test_forged_messages_do_not_disturb_a_running_workflow(installation: Installation) -> None:
     handle = await installation.start("started")
     await handle.signal("note", "genuine")
+    # A signal is buffered while a workflow task runs. It is in the history once a later update has been answered.
+    await handle.execute_update("write", "first")
     outsider, signal = installation.as_outsider(handle), await copy_input(handle, "workflow_execution_signaled")
     start = await copy_input(handle, "workflow_execution_started")
     forgeries: list[list[Any]] = [[], ["plain"], [signal], [signal, signal], [start]]
@@ -227,7 +229,7 @@ async def test_forged_messages_do_not_disturb_a_running_workflow(installation: I
     await handle.execute_update("write", "updated")
     await handle.signal("close")
     assert await handle.result() == ["genuine"]
-    assert sorted(installation.written) == ["started", "updated"]
+    assert sorted(installation.written) == ["first", "started", "updated"]
     history = await handle.fetch_history()
     assert not [event for event in history.events if event.HasField("workflow_task_failed_event_attributes")]
     await Replayer(

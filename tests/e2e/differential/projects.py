@@ -532,6 +532,7 @@ PROJECTS: Mapping[str, Project] = {
               client:
                 image: postgres:16
                 init: true
+                labels: {RELEASE: "1"}
                 entrypoint: [sleep, "9999"]
                 environment: {PGHOST: db, PGUSER: postgres, PGPASSWORD: differential}
                 depends_on: {db: {condition: service_healthy}}

@@ -3,13 +3,13 @@
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import httpx
 import pytest
 from fastapi import FastAPI
 from temporalio.client import Client
-from temporalio.contrib.pydantic import pydantic_data_converter
 
 from api.app import create_app
 from api.context import ApiContext
@@ -32,6 +32,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.stores import new_store
 from tests.unit.api.recording_gateway import RecordingGateway
+from workers.payload_codec import create_data_converter
 
 TOKEN = "correct-horse"
 BASE = "http://127.0.0.1:8083"
@@ -77,7 +78,11 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
     store = await new_store(tmp_path / "store.db", clock)
     yield ApiContext(
         store=store,
-        temporal=await Client.connect("127.0.0.1:1", lazy=True, data_converter=pydantic_data_converter),
+        temporal=await Client.connect(
+            "127.0.0.1:1",
+            lazy=True,
+            data_converter=create_data_converter(b"k" * 32, "default", partial(datetime.now, UTC)),
+        ),
         providers=SingleProviderRegistry(MemoryProvider()),
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
         token=TOKEN,

@@ -299,6 +299,7 @@ async def test_merges_and_removes_overrides(client: httpx.AsyncClient, shop: Api
         "values": {"web.env.A": "1", "web.env.B": "2"},
         "secrets": {"web.env.KEY": "shop/key"},
         "observed": {},
+        "pending": [],
     }
     replaced = await patch(values={"web.env.KEY": "plain"})
     assert replaced["secrets"] == {}, "a key is a value or a secret"
@@ -308,7 +309,12 @@ async def test_merges_and_removes_overrides(client: httpx.AsyncClient, shop: Api
 async def test_override_replaces_observed_value(client: httpx.AsyncClient, shop: ApiContext) -> None:
     await shop.store.apps.set_overrides("shop", AppOverrides(observed={"web.port": "3000", "api.port": "9000"}))
     response = await client.patch(f"{V1}/apps/shop/settings", json={"values": {"web.port": "8080"}})
-    assert response.json() == {"values": {"web.port": "8080"}, "secrets": {}, "observed": {"api.port": "9000"}}
+    assert response.json() == {
+        "values": {"web.port": "8080"},
+        "secrets": {},
+        "observed": {"api.port": "9000"},
+        "pending": [],
+    }
 
 
 @pytest.mark.parametrize(

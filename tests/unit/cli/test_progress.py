@@ -32,7 +32,10 @@ def message(event, data):
 def flaky():
     """Serve an API that drops the first two progress streams and completes the third."""
     api, seen = FastAPI(), []
-    done = {"progress": PROGRESS | {"status": "succeeded"}, "result": {"addresses": {"web": "http://here:1"}}}
+    done = {
+        "progress": PROGRESS | {"status": "succeeded"},
+        "result": {"addresses": {"web": "http://here:1"}, "on_all_interfaces": []},
+    }
 
     @api.post("/api/v1/apps/shop/stop")
     def stop():
