@@ -57,7 +57,8 @@ class PublishPolicy:
 def data_exposure_warnings(components: Iterable[Component], host_ports: Mapping[str, int]) -> list[str]:
     """Return a warning for each published port of a database, cache or queue, whose `host_ip` must be resolved."""
     return [
-        f"{WARNING_PREFIX}{c.kind} {c.name} is published on {describe_listen_address(port.host_ip, host_port)}. "
+        f"{WARNING_PREFIX}{c.name}, a {c.kind}, is published on "
+        f"{describe_listen_address(port.host_ip, host_port)}. "
         f"Other components don't need this; to keep it private, use --set {c.name}.publish=false"
         for c in components
         if c.kind in _DATA_KINDS

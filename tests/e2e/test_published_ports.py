@@ -57,5 +57,5 @@ def test_cache_on_a_port_outside_the_range_is_moved_with_warnings(running: NodeP
     assert first <= port <= last
     for output in (" ".join(each.split()) for each in outputs):
         assert "warning: store: port 16380 is outside docker.publish_ports" in output
-        assert f"warning: cache store is published on port {port} of all interfaces" in output
+        assert f"warning: store, a cache, is published on port {port} of all interfaces" in output
     running.ok("delete", "ranged", "--yes")
