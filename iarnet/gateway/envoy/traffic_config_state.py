@@ -60,7 +60,7 @@ class TrafficConfigState:
         self._provider_id = provider_id
         self._domains = domains
         self._applied: dict[str, AppTrafficConfig] = {}
-        self._app_by_instance: dict[str, str] = {}
+        self._instances: dict[str, frozenset[str]] = {}
 
     @property
     def applied(self) -> Mapping[str, AppTrafficConfig]:
@@ -72,8 +72,8 @@ class TrafficConfigState:
         return self._applied.get(app, EMPTY_TRAFFIC_CONFIG)
 
     def app_of(self, instance: str) -> str | None:
-        """Return the app whose applied configuration has an endpoint for the instance, if any."""
-        return self._app_by_instance.get(instance)
+        """Return the app whose last applied configuration has an endpoint for the instance, if any."""
+        return next((app for app, instances in self._instances.items() if instance in instances), None)
 
     async def read(self, app: str) -> AppTrafficConfig:
         """Read an app's configuration from the store."""
@@ -115,18 +115,19 @@ class TrafficConfigState:
     ) -> None:
         """Record a configuration as applied, and log the route warnings that are new since `before`."""
         self.pop_applied(app)
+        self._instances.pop(app, None)
         if any(config):
             self._applied[app] = config
-        self._app_by_instance.update((endpoint.instance, app) for endpoint in config.endpoints)
+            self._instances[app] = frozenset(endpoint.instance for endpoint in config.endpoints)
         for route, warning in sorted(config.route_warnings() - before.route_warnings()):
             log.warning("route cannot be applied as defined", app=app, route=route, why=warning)
 
     def pop_applied(self, app: str) -> AppTrafficConfig:
-        """Remove and return an app's applied configuration."""
-        removed = self._applied.pop(app, EMPTY_TRAFFIC_CONFIG)
-        for endpoint in removed.endpoints:
-            self._app_by_instance.pop(endpoint.instance, None)
-        return removed
+        """Remove and return an app's applied configuration, before a new one is applied.
+
+        `app_of` still finds its instances. Otherwise a drain that starts during the update would be skipped.
+        """
+        return self._applied.pop(app, EMPTY_TRAFFIC_CONFIG)
 
 
 def _group_by_app(items: Iterable[_AppScoped]) -> dict[str, list[_AppScoped]]:
