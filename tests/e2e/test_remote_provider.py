@@ -191,7 +191,8 @@ def test_readded_provider_keeps_its_instances(engineless: NodeProcess, repositor
         until(lambda: engineless.instances("embers").keys() == before.keys(), "all of it is known again")
         until(lambda: httpx.get(engineless.address("embers")).text == "ok\n", "it receives traffic again")
         assert start_times(engine, "embers") == before
-        engineless.ok("delete", "embers", "--yes")
+        # The healing change still holds the application while it verifies the instances.
+        until(lambda: engineless.cli("delete", "embers", "--yes").code == 0, "it is deleted after the healing")
         engineless.ok("providers", "rm", "phoenix", "--yes")
 
 
