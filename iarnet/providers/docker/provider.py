@@ -154,7 +154,7 @@ class DockerProvider:
             adopted = await self._adopt(spec)
             if adopted and any(volume.seed for volume in spec.volumes):
                 # A failed successor may have delivered its own files.
-                _, notes = await self._volumes.ensure(spec)
+                _, notes = await self._volumes.ensure(spec, await self._engine.inspect_image(spec.image) or {})
                 return adopted.model_copy(update={"notes": notes})
             return adopted or await self._create(spec)
 
@@ -350,7 +350,7 @@ class DockerProvider:
         self._require_image_access(spec, image)
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
         addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
-        mounts, notes = await self._volumes.ensure(spec)
+        mounts, notes = await self._volumes.ensure(spec, image or {})
         fault_injection.crash_if_fault_armed("volume.created")
         env = {
             name: rewrite_fixed_addresses(value, spec.gateway_hosts, addresses)

@@ -32,8 +32,10 @@ class DockerVolumes:
         self._names = names
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def ensure(self, spec: InstanceSpec) -> tuple[list[VolumeMount], tuple[str, ...]]:
+    async def ensure(self, spec: InstanceSpec, image: dict[str, Any]) -> tuple[list[VolumeMount], tuple[str, ...]]:
         """Create the missing volumes of the spec and of its image, and deliver the image's files to seeded ones.
+
+        `image` is the engine's description of the spec's image, or empty if the engine does not have it.
 
         Returns:
             The mounts, and notes for the user about files that were not delivered.
@@ -41,7 +43,6 @@ class DockerVolumes:
         Raises:
             SpecMismatch: An unmanaged volume has the same name.
         """
-        image = await self._engine.inspect_image(spec.image) or {}
         user = spec.user or (image.get("Config") or {}).get("User") or ""
         prepared = {
             build_volume_key(spec.component, volume): volume
