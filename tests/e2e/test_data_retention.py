@@ -22,6 +22,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule, run_state_machine_as_test
 
 from chaos.engine_faults import PrivateDockerd
+from tests.conftest import skip_missing
 from tests.contract.docker_engine import IMAGE, sweeping_client
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import repository
@@ -210,7 +211,7 @@ def run_second_engine() -> Iterator[str]:
 def cluster(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[Cluster]:
     tmp_path = tmp_path_factory.mktemp("retention")
     if os.geteuid() != 0 or not shutil.which("dockerd"):
-        pytest.skip("a second engine needs root and dockerd")
+        skip_missing("dockerd with root privileges, for a second engine,")
     with ExitStack() as stack:
         urls = {LOCAL: docker_url, SECOND: stack.enter_context(run_second_engine())}
         engines = {id: docker.DockerClient(base_url=url, version="auto") for id, url in urls.items()}
