@@ -1,0 +1,98 @@
+"""Nodes of a network: what each one advertises, and what this node knows about the others."""
+
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from iarnet.models.base import Timestamp, Value
+from iarnet.models.provider import ProviderStatus
+from iarnet.models.resources import Resources
+
+PROTOCOL_VERSION = 1
+"""Version of the protocol between members. Nodes with different versions refuse each other's connections."""
+
+MAX_ADVERTISED_PROVIDERS = 64
+
+NodeMode = Literal["Master", "Slave"]
+"""The documented names of an admin node, which holds the key of the network's CA, and of any other node."""
+
+PeerStatus = Literal["alive", "suspect", "dead", "left", "revoked"]
+
+_Text = Annotated[str, Field(max_length=255)]
+
+
+class Member(Value):
+    """The identity in a certificate that the network's CA issued. `id` is a UUID derived from the public key."""
+
+    id: str
+    name: str
+    admin: bool = False
+    expires_at: Timestamp
+
+
+class NodeLoad(Value):
+    """Current load of a node. The values are quantized, so that small variations cause no gossip.
+
+    `cpu` is the used fraction of all cores, from 0 to 1. `active_allocations` counts the leases on its providers.
+    """
+
+    cpu: float = Field(default=0.0, ge=0, le=1)
+    available_memory_bytes: int = Field(default=0, ge=0)
+    active_allocations: int = Field(default=0, ge=0)
+
+
+class AdvertisedProvider(Value):
+    """A provider as its owner describes it to other nodes. Capacity is a hint; the owner's ledger decides."""
+
+    id: _Text
+    name: _Text = ""
+    type: _Text
+    host: _Text = ""
+    port: int = Field(default=0, ge=0, le=65535)
+    status: ProviderStatus = "active"
+    architecture: _Text = ""
+    labels: Annotated[dict[_Text, _Text], Field(max_length=32)] = {}
+    total: Resources = Resources()
+    available: Resources = Resources()
+
+
+class NodeInfo(Value):
+    """What a node advertises about itself.
+
+    `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
+    `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.
+    """
+
+    id: _Text
+    name: _Text
+    address: _Text = ""
+    join_address: _Text = ""
+    region: _Text = "default"
+    datacenter: _Text = "dc1"
+    mode: NodeMode = "Slave"
+    allow_remote_access: bool = True
+    version: _Text = ""
+    resources: Resources = Resources()
+    load: NodeLoad = NodeLoad()
+    providers: tuple[AdvertisedProvider, ...] = Field(default=(), max_length=MAX_ADVERTISED_PROVIDERS)
+
+
+class Peer(Value):
+    """Another node, as this node sees it.
+
+    Attributes:
+        verified: Whether a member of this node's network signed `info`. An unverified peer was seen through the
+            plaintext exchange; nothing is ever scheduled on it.
+        last_seen: When this node last had evidence that the peer was running.
+        rtt_s: The last measured round-trip time, or None if none was measured.
+        is_connected: Whether a link to the peer is open.
+        problem: A conflict or a refusal that needs an operator, with the next step; otherwise empty.
+    """
+
+    info: NodeInfo
+    status: PeerStatus
+    verified: bool = True
+    last_seen: Timestamp
+    rtt_s: float | None = None
+    is_connected: bool = False
+    problem: str = ""

@@ -1,0 +1,1 @@
+"""The network of nodes: membership, links between members, the gossip engine and discovery."""

@@ -1,0 +1,162 @@
+"""Interfaces between the parts of the network: credentials, links, gossip and the peer table."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from iarnet.models.network import Member, NodeInfo, Peer
+
+PEER_SERVER_NAME = "peer.iarnet"
+"""The DNS name in every member's certificate, so that TLS does not depend on a node's addresses."""
+
+MAX_MESSAGE_BYTES = 256 * 1024
+"""The largest message on a link, after decompression."""
+
+
+@dataclass(frozen=True)
+class TlsIdentity:
+    """A member's key and certificate, and the certificate of the network's CA, as PEM."""
+
+    key: bytes = field(repr=False)
+    certificate: bytes
+    authority: bytes
+
+
+class NodeCredentials(Protocol):
+    """A member's identity and its view of who else is trusted. Renewals and list changes take effect in place.
+
+    Certificates are DER. All methods are synchronous and perform no network I/O.
+    """
+
+    @property
+    def member(self) -> Member:
+        """This node's identity."""
+
+    @property
+    def certificate(self) -> bytes:
+        """This node's current certificate."""
+
+    @property
+    def tls(self) -> TlsIdentity:
+        """This node's current TLS identity."""
+
+    @property
+    def revocations(self) -> bytes:
+        """The signed revocation list, or empty. It is opaque, and equal on nodes that know the same revocations."""
+
+    def sign(self, data: bytes) -> bytes:
+        """Sign `data` with this node's key. Callers prefix the data with its purpose."""
+
+    def verify(self, certificate: bytes, data: bytes, signature: bytes) -> Member:
+        """Return the member that signed `data`. Expiry, revocation and the access lists are not checked.
+
+        Raises:
+            Unauthorized: The network's CA did not issue the certificate, or the signature is wrong.
+        """
+
+    def admit(self, certificate: bytes) -> Member:
+        """Return the member if this node may have a link with it now.
+
+        Raises:
+            Unauthorized: The certificate is foreign, expired, not yet valid or revoked.
+            Forbidden: The allow and deny lists exclude the member.
+        """
+
+    def is_revoked(self, node_id: str) -> bool:
+        """Return whether the node's membership was revoked."""
+
+    def add_revocations(self, document: bytes) -> bool:
+        """Merge and store another node's `revocations`, and return whether this node's list changed.
+
+        Raises:
+            Unauthorized: The document is malformed, or no admin node signed it.
+        """
+
+
+class Link(Protocol):
+    """An authenticated, ordered, bidirectional stream of messages to one member."""
+
+    @property
+    def peer(self) -> Member:
+        """The member at the other end."""
+
+    @property
+    def peer_certificate(self) -> bytes:
+        """The certificate that the other end presented, as DER."""
+
+    def send(self, message: bytes) -> None:
+        """Queue a message without waiting. A link whose bounded queue overflows closes itself."""
+
+    async def receive(self) -> bytes | None:
+        """Return the next message, or None once the link is closed."""
+
+    def close(self, reason: str = "") -> None:
+        """Send what is queued, tell the other end the reason, and close the link. Repeated calls have no effect."""
+
+
+class Dialer(Protocol):
+    """Opens links."""
+
+    async def dial(self, address: str) -> Link:
+        """Open a link to the member that listens on `host:port`.
+
+        Raises:
+            IarnetError: The address is unreachable, or one side refused the other.
+        """
+
+
+class PeerSink(Protocol):
+    """Receives changes of the peer table."""
+
+    async def record(self, changed: Sequence[Peer], removed: Sequence[str]) -> None:
+        """Store changed peers and forget the IDs in `removed`. The caller repeats a failed call."""
+
+
+class GossipService(Protocol):
+    """Runs the gossip protocol over links for one member."""
+
+    async def run(self) -> None:
+        """Dial, probe and synchronize until cancelled, then close all links."""
+
+    async def serve_link(self, link: Link) -> None:
+        """Use a link that another member opened, and return when it closes."""
+
+    def add_addresses(self, addresses: Sequence[str]) -> None:
+        """Add `host:port` addresses to try. They are untrusted, and their number is capped."""
+
+    def publish(self, info: NodeInfo) -> None:
+        """Advertise this node's description. An unchanged description causes no gossip."""
+
+    def refresh_credentials(self) -> None:
+        """Spread a changed certificate or revocation list, and close the links that are no longer admitted."""
+
+    def list_peers(self) -> Sequence[Peer]:
+        """Return all known peers, without this node."""
+
+    async def ping(self, node_id: str) -> float:
+        """Probe a peer now, directly or through other members, and return the round-trip time in seconds.
+
+        Raises:
+            NotFound: The peer is unknown.
+            NodeUnreachable: The peer did not answer within the timeout.
+        """
+
+    async def leave(self) -> None:
+        """Tell the network that this node is stopping on purpose. It rejoins when it runs again."""
+
+
+class NetworkControl(Protocol):
+    """The running node's connection to its network, whether or not it is a member."""
+
+    async def describe_node(self) -> NodeInfo:
+        """Return what this node advertises."""
+
+    async def add_peer(self, address: str) -> Peer:
+        """Contact `host:port` now, remember the address across restarts, and return the peer.
+
+        Raises:
+            IarnetError: The address is invalid or unreachable, or one side refused the other.
+        """
+
+    async def ping(self, node_id: str) -> float:
+        """Probe a peer now and return the round-trip time in seconds. Raises like `GossipService.ping`."""
