@@ -70,17 +70,14 @@ def reject_private_addresses(host: str, addresses: tuple[str, ...], hint: str = 
 
 def is_public_address(address: IpAddress) -> bool:
     """Return whether an address is globally routable, judging an IPv4 address embedded in IPv6 as IPv4."""
-    inner = _embedded_ipv4(address)
+    inner = extract_embedded_ipv4(address)
     if inner is not None:
         return is_public_address(inner)
     return address.is_global and not address.is_multicast
 
 
-def _bracket(host: str) -> str:
-    return f"[{host.lower()}]" if ":" in host else host.lower()
-
-
-def _embedded_ipv4(address: IpAddress) -> IpAddress | None:
+def extract_embedded_ipv4(address: IpAddress) -> IpAddress | None:
+    """Return the IPv4 address inside a mapped, NAT64, 6to4 or Teredo address, or None."""
     if isinstance(address, ipaddress.IPv4Address):
         return None
     if address in _NAT64:
@@ -88,3 +85,7 @@ def _embedded_ipv4(address: IpAddress) -> IpAddress | None:
     if address.teredo:
         return address.teredo[1]
     return address.ipv4_mapped or address.sixtofour
+
+
+def _bracket(host: str) -> str:
+    return f"[{host.lower()}]" if ":" in host else host.lower()
