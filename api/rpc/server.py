@@ -4,17 +4,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 
 import grpc
-from google.rpc.error_details_pb2 import ErrorInfo
-from google.rpc.status_pb2 import Status
 from grpc_health.v1 import health, health_pb2_grpc
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 from grpc_reflection.v1alpha import reflection
-from grpc_status import rpc_status
 
 from api.access import Authenticator, authorize, create_undeclared_error
 from api.errors import to_iarnet_error
 from iarnet.errors import IarnetError, Unauthorized
 from iarnet.models.access import Action, Principal, Resource
+from iarnet.network.transport.status import abort_with_error
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer, add_CodeAnalysisServiceServicer_to_server
 
 ANALYSIS_SERVICE = "CodeAnalysisService"
@@ -28,23 +26,9 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
     f"/{reflection.SERVICE_NAME}/ServerReflectionInfo": ("docs.read", _NODE),
 }
 """The action and resource that each method requires. A method that is neither listed nor public is denied."""
-_HTTP_TO_GRPC_STATUS = {
-    400: grpc.StatusCode.INVALID_ARGUMENT,
-    401: grpc.StatusCode.UNAUTHENTICATED,
-    403: grpc.StatusCode.PERMISSION_DENIED,
-    404: grpc.StatusCode.NOT_FOUND,
-    409: grpc.StatusCode.FAILED_PRECONDITION,
-    413: grpc.StatusCode.RESOURCE_EXHAUSTED,
-    422: grpc.StatusCode.FAILED_PRECONDITION,
-    429: grpc.StatusCode.RESOURCE_EXHAUSTED,
-    502: grpc.StatusCode.UNAVAILABLE,
-    503: grpc.StatusCode.UNAVAILABLE,
-}
 # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
 _OPTIONS = (("grpc.so_reuseport", 0), ("grpc.max_receive_message_length", 64 * 1024))
 _MAX_CONCURRENT_RPCS = 32
-# Error details are sent as trailing metadata, which clients limit to 8 KiB.
-_MAX_DETAIL_CHARS = 1000
 
 _Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[grpc.RpcMethodHandler | None]]
 
@@ -68,7 +52,7 @@ async def abort_rpc_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator
     try:
         yield
     except Exception as error:
-        await _abort(context, to_iarnet_error(error))
+        await abort_with_error(context, to_iarnet_error(error))
 
 
 class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
@@ -108,16 +92,7 @@ def _authorize_method(principal: Principal, method: str) -> None:
 
 def _create_rejection(error: IarnetError) -> grpc.RpcMethodHandler:
     async def reject(_: object, context: grpc.aio.ServicerContext) -> None:
-        await _abort(context, error)
+        await abort_with_error(context, error)
 
     # A streaming handler can reject any kind of method without waiting for a request message.
     return grpc.stream_stream_rpc_method_handler(reject)
-
-
-async def _abort(context: grpc.aio.ServicerContext, error: IarnetError) -> None:
-    """Abort with the error's code as an `ErrorInfo` in a `google.rpc.Status` (gRPC's richer error model)."""
-    code = _HTTP_TO_GRPC_STATUS.get(error.status, grpc.StatusCode.INTERNAL)
-    metadata = {"where": error.where[:_MAX_DETAIL_CHARS], "hint": error.hint[:_MAX_DETAIL_CHARS]}
-    status = Status(code=code.value[0], message=error.message[:_MAX_DETAIL_CHARS])
-    status.details.add().Pack(ErrorInfo(reason=error.code, domain="iarnet", metadata=metadata))
-    await context.abort_with_status(rpc_status.to_status(status))

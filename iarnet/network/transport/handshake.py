@@ -1,0 +1,80 @@
+"""The first two frames of a link.
+
+mTLS proves to the responder who calls, but to the caller only that some member answers: gRPC does not show a client
+the server's certificate. So the responder sends its certificate and signs the caller's nonce and node ID. A member in
+the middle cannot pass on such a proof, because the responder takes the ID from the TLS connection.
+"""
+
+from datetime import datetime
+
+from iarnet.errors import Conflict, IarnetError
+from iarnet.models.network import PROTOCOL_VERSION, Member
+from iarnet.network.base import NodeCredentials
+from iarnet.rpc.peer_pb2 import Hello, Welcome
+
+MAX_CLOCK_SKEW_S = 300
+"""The largest difference between two members' clocks. Beyond it, they would disagree on what has expired."""
+
+CLOCK_HINT = "Synchronize the clocks of both machines, for example with NTP."
+
+
+def create_hello(nonce: bytes, now: datetime) -> Hello:
+    """Return the caller's first frame."""
+    return Hello(protocol_version=PROTOCOL_VERSION, nonce=nonce, time=int(now.timestamp()))
+
+
+def answer_hello(hello: Hello, *, caller: Member, credentials: NodeCredentials, now: datetime) -> Welcome:
+    """Return the responder's proof of identity for an admitted caller.
+
+    Raises:
+        Conflict: The protocol versions or the clocks differ, or both ends have the same identity.
+    """
+    _check_version(hello.protocol_version, caller.name, credentials.member.name)
+    if caller.id == credentials.member.id:
+        raise create_same_identity_error(caller.name)
+    if abs(skew_s := hello.time - now.timestamp()) > MAX_CLOCK_SKEW_S:
+        direction = "ahead of" if skew_s > 0 else "behind"
+        raise Conflict(
+            f"Clock skew: the clock of {caller.name} is {abs(skew_s):.0f} s {direction} that of "
+            f"{credentials.member.name}, and at most {MAX_CLOCK_SKEW_S} s are allowed.",
+            where=caller.name,
+            hint=CLOCK_HINT,
+        )
+    signature = credentials.sign(_format_challenge(hello.nonce, caller))
+    return Welcome(protocol_version=PROTOCOL_VERSION, certificate=credentials.certificate, signature=signature)
+
+
+def verify_welcome(welcome: Welcome, hello: Hello, credentials: NodeCredentials) -> Member:
+    """Return the member that answered `hello`.
+
+    Raises:
+        Unauthorized: The proof is wrong, or the certificate is foreign, expired or revoked.
+        Forbidden: The allow and deny lists exclude the member.
+        Conflict: The protocol versions differ.
+    """
+    challenge = _format_challenge(hello.nonce, credentials.member)
+    responder = credentials.verify(welcome.certificate, challenge, welcome.signature)
+    _check_version(welcome.protocol_version, responder.name, credentials.member.name)
+    return credentials.admit(welcome.certificate)
+
+
+def create_same_identity_error(name: str) -> IarnetError:
+    """Return the error for a connection whose two ends have the same node ID."""
+    return Conflict(
+        f"Both ends are the node {name}: the address is its own, or its data directory was cloned.",
+        where=name,
+        hint="Use the address of another node. On a clone, start with an empty data directory and join again.",
+    )
+
+
+def _check_version(version: int, other_name: str, own_name: str) -> None:
+    if version != PROTOCOL_VERSION:
+        raise Conflict(
+            f"{other_name} uses protocol version {version}, but {own_name} uses version {PROTOCOL_VERSION}.",
+            where=other_name,
+            hint="Install the same release of IARNet on both nodes.",
+        )
+
+
+def _format_challenge(nonce: bytes, caller: Member) -> bytes:
+    return b"iarnet link handshake\0" + caller.id.encode() + b"\0" + nonce
