@@ -83,7 +83,8 @@ class Revision(Value):
 class AppEvent(Value):
     """An entry in an application's event log. `id` increases across all applications.
 
-    `actor` requested what the event reports, or is `system` if the node acted by itself.
+    `actor` requested what the event reports, or is `system` if the node acted by itself. `app` is empty in the events
+    of a node, such as a peer's failure.
     """
 
     id: int = 0

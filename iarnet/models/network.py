@@ -18,6 +18,9 @@ NodeMode = Literal["Master", "Slave"]
 
 PeerStatus = Literal["alive", "suspect", "dead", "left", "revoked"]
 
+LIVE_STATUSES: tuple[PeerStatus, ...] = ("alive", "suspect")
+"""The statuses of a peer that is considered to be running."""
+
 _Text = Annotated[str, Field(max_length=255)]
 
 
@@ -33,7 +36,7 @@ class Member(Value):
 class NodeLoad(Value):
     """Current load of a node. The values are quantized, so that small variations cause no gossip.
 
-    `cpu` is the used fraction of all cores, from 0 to 1. `active_allocations` counts the leases on its providers.
+    `cpu` is the load average per core, capped at 1. `active_allocations` counts the leases on its providers.
     """
 
     cpu: float = Field(default=0.0, ge=0, le=1)

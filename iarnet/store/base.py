@@ -16,6 +16,8 @@ from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentPr
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort, Lease
+from iarnet.models.network import Peer
+from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTableSize
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
@@ -185,7 +187,7 @@ class EventRepository(Protocol):
         ...
 
     async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
-        """Return the events with an ID greater than `after`, oldest first."""
+        """Return the events with an ID greater than `after`, oldest first. An empty `app` selects node events."""
         ...
 
     async def save_build_log(self, app: str, component: str, image: str, lines: tuple[str, ...]) -> None:
@@ -282,6 +284,57 @@ class ProviderRepository(Protocol):
 
     async def claim_home(self, state: ProviderState) -> str:
         """Claim a provider for the node in `state`, and return its owning node. The first claim wins."""
+        ...
+
+
+class PeerRepository(Protocol):
+    """Storage of what each node knows about its peers. `node` is always the name of the observing node."""
+
+    async def record(self, node: str, changed: Sequence[Peer], removed: Sequence[str] = ()) -> None:
+        """Store peers and delete the IDs in `removed`. Repeating the call has no further effect.
+
+        A change of a peer's status, identity or providers is appended to the node's feed; measurements are not.
+        Joins, failures, returns, departures and revocations are also recorded as events.
+        """
+        ...
+
+    async def list_peers(self, node: str) -> list[Peer]:
+        """Return the peers, sorted by name and ID. One that is alive but unconfirmed is returned as `suspect`."""
+        ...
+
+    async def mark_unconfirmed(self, node: str) -> None:
+        """Mark all peers as unconfirmed until they are recorded again. This causes no change and no event."""
+        ...
+
+    async def expire_unconfirmed(self, node: str) -> None:
+        """Record unconfirmed peers as dead, and delete those that were already gone and not seen for three days."""
+        ...
+
+    async def read_changes(self, node: str, after: int, *, limit: int = 200, wait_s: float = 0) -> PeerChangeBatch:
+        """Return up to `limit` changes after the number `after`, waiting up to `wait_s` seconds for the first.
+
+        If the next change was pruned, or `after` is ahead of the feed, the batch has `resynchronize` set.
+        """
+        ...
+
+    async def sync_providers(self, node: str, peer_ids: Collection[str] | None = None) -> PeerTableSize:
+        """Update the discovered providers of these peers, or of all. Only a live peer has any."""
+        ...
+
+    async def list_providers(self, node: str) -> list[DiscoveredProvider]:
+        """Return the discovered providers, sorted by the name and ID of their node and by their own ID."""
+        ...
+
+    async def add_address(self, node: str, address: str, peer_id: str = "") -> None:
+        """Store a `host:port` that a user added, with the ID of the peer that answered there."""
+        ...
+
+    async def list_addresses(self, node: str) -> dict[str, str]:
+        """Return the addresses that users added, sorted, each with its peer's ID."""
+        ...
+
+    async def delete_address(self, node: str, address: str) -> None:
+        """Delete an address that a user added. Unknown addresses are ignored."""
         ...
 
 
@@ -524,6 +577,10 @@ class Store(Protocol):
     @property
     def providers(self) -> ProviderRepository:
         """Provider registrations and states."""
+
+    @property
+    def peers(self) -> PeerRepository:
+        """Peers, their providers and the feed of their changes."""
 
     @property
     def ledger(self) -> ResourceLedger:

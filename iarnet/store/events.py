@@ -1,9 +1,10 @@
 """SQL storage of application events and build logs."""
 
+from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, bindparam, select, text
+from sqlalchemy import Connection, Row, bindparam, delete, select, text
 
 from iarnet.models.app import AppEvent
 from iarnet.store.base import Clock
@@ -12,6 +13,8 @@ from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import build_logs, events
 
 BUILD_LOG_LINES = 2000
+MAX_NODE_EVENTS = 10_000
+"""Other nodes cause these events, so their number is limited."""
 
 _INSERT_EVENT = events.insert().returning(events.c.id)
 _EVENTS_AFTER = (
@@ -35,17 +38,8 @@ class SqlEventRepository:
 
     async def add(self, event: AppEvent) -> AppEvent:
         """Insert an event. IDs become visible in increasing order."""
-
-        def work(connection: Connection) -> int:
-            if connection.dialect.name == "postgresql":
-                # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5
-                # and never read 5.
-                connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
-            row = {"app": event.app, "actor": event.actor, "event": event}
-            number: int = connection.execute(_INSERT_EVENT, row).scalar_one()
-            return number
-
-        return event.model_copy(update={"id": await self._database.write(work)})
+        (number,) = await self._database.write(lambda connection: insert_events(connection, [event]))
+        return event.model_copy(update={"id": number})
 
     async def list(self, app: str | None = None, after: int = 0, limit: int = 200) -> list[AppEvent]:
         """Read up to `limit` events after the ID `after`."""
@@ -77,6 +71,23 @@ class SqlEventRepository:
             }
 
         return await self._database.read(work)
+
+
+def insert_events(connection: Connection, added: Sequence[AppEvent]) -> list[int]:
+    """Insert events in the caller's transaction, and return their IDs."""
+    if connection.dialect.name == "postgresql":
+        # IDs are assigned before commit. Without the lock, a reader that follows by ID could see 6 before 5 and never
+        # read 5.
+        connection.execute(text("LOCK TABLE events IN SHARE ROW EXCLUSIVE MODE"))
+    rows = ({"app": event.app, "actor": event.actor, "event": event} for event in added)
+    return [connection.execute(_INSERT_EVENT, row).scalar_one() for row in rows]
+
+
+def prune_node_events(connection: Connection) -> None:
+    """Delete all but the newest `MAX_NODE_EVENTS` events that belong to no application."""
+    newest_first = select(events.c.id).where(events.c.app == "").order_by(events.c.id.desc())
+    if last := connection.scalar(newest_first.offset(MAX_NODE_EVENTS).limit(1)):
+        connection.execute(delete(events).where(events.c.app == "", events.c.id <= last))
 
 
 def _row_to_event(row: Row[Any]) -> AppEvent:

@@ -10,6 +10,7 @@ from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
+from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
 from iarnet.store.secrets import SqlSecretRepository
@@ -29,6 +30,7 @@ class SqlStore:
         self.instances = SqlInstanceRepository(database, clock)
         self.volumes = SqlVolumeRepository(database)
         self.providers = SqlProviderRepository(database, clock)
+        self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)

@@ -2,6 +2,7 @@
 
 from sqlalchemy import (
     BigInteger,
+    Boolean,
     Column,
     ForeignKey,
     Integer,
@@ -18,6 +19,8 @@ from iarnet.models.app import AppEvent, AppOverrides, Revision
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.network import AdvertisedProvider, Peer
+from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.source import GitSource, SourceSnapshot
@@ -276,4 +279,48 @@ secrets = Table(
     Column("name", Text, primary_key=True),
     Column("sealed", LargeBinary, nullable=False),
     Column("written_at", UtcDateTime, nullable=False),
+)
+
+# In the following tables, `node` is the name of the observing node: several nodes may share a database.
+peers = Table(
+    "peers",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("id", Text, primary_key=True),
+    Column("status", Text, nullable=False),
+    Column("confirmed", Boolean, nullable=False),
+    Column("peer", JsonDocument(Peer), nullable=False),
+)
+
+peer_feeds = Table(
+    "peer_feeds",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("head", BigInteger, nullable=False),
+)
+
+peer_changes = Table(
+    "peer_changes",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("number", BigInteger, primary_key=True, autoincrement=False),
+    Column("change", JsonDocument(PeerChange), nullable=False),
+)
+
+peer_addresses = Table(
+    "peer_addresses",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("address", Text, primary_key=True),
+    Column("peer_id", Text, nullable=False),
+)
+
+# Keyed by position, because a provider's ID is a peer's text: it may repeat, or contain characters that keys cannot.
+discovered_providers = Table(
+    "discovered_providers",
+    metadata,
+    Column("node", Text, primary_key=True),
+    Column("peer_id", Text, primary_key=True),
+    Column("position", Integer, primary_key=True, autoincrement=False),
+    Column("provider", JsonDocument(AdvertisedProvider), nullable=False),
 )
