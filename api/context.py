@@ -14,6 +14,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ReplayReport
+from iarnet.network.base import NetworkControl
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
@@ -26,6 +27,7 @@ class ApiContext:
     Attributes:
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
+        network: None in a process that serves only the API.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -47,6 +49,7 @@ class ApiContext:
     remove_provider: Callable[[str], Awaitable[None]]
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
+    network: NetworkControl | None = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

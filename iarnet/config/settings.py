@@ -16,6 +16,7 @@ from typing import Any, Literal, get_args, get_origin
 from pydantic import BaseModel, Field, ValidationError
 from pydantic.fields import FieldInfo
 
+from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.sections import (
     AnalysisSettings,
     BuildSettings,
@@ -59,7 +60,7 @@ class Settings(Value):
     data_dir: FilePath = Field(description="directory that holds the node's state")
     node_name: str = Field(
         default_factory=lambda: derive_node_name(socket.gethostname()),
-        pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
+        pattern=f"^{NODE_NAME_PATTERN}$",
         description="name of this node, unique among all nodes; defaults to the host name",
     )
     mode: Literal["", "standalone", "k8s"] = Field(
@@ -93,6 +94,7 @@ class Settings(Value):
         default_factory=lambda data: data["data_dir"] / "token",
         description="API token, generated on first start with mode 0600; API processes must share it",
     )
+    agent: AgentSettings = AgentSettings()
     resource_limits: ResourceLimits = ResourceLimits()
     system_reserve: SystemReservedResources = SystemReservedResources()
     logging: LoggingSettings = LoggingSettings()
@@ -172,7 +174,11 @@ def load_settings(
     file = config_file or _find_config_file(cwd or Path(), Path(str(data_dir)).expanduser())
     layer = _read_standard_variables(environ) | {"data_dir": ConfigValue(str(data_dir), ConfigOrigin())}
     layer |= (read_config_file_layer(file, known) if file else {}) | overrides
-    settings = _validate({key: _normalize(key, entry) for key, entry in layer.items()})
+    layer = {key: _normalize(key, entry) for key, entry in layer.items()}
+    settings = _validate(layer)
+    if aliased := _resolve_agent_aliases(settings, layer):
+        layer |= aliased
+        settings = _validate(layer)
     return LoadedSettings(settings, {key: layer[key].origin if key in layer else ConfigOrigin() for key in known})
 
 
@@ -270,6 +276,33 @@ def _validate(layer: ConfigLayer) -> Settings:
         return Settings.model_validate(tree)
     except ValidationError as error:
         raise _to_config_error(error, layer) from error
+
+
+def _resolve_agent_aliases(settings: Settings, layer: ConfigLayer) -> ConfigLayer:
+    """Return the values of `node_name` and `listen_addr` that the `agent` section sets."""
+    agent, address = settings.agent, parse_address(settings.listen_addr)
+    aliased: ConfigLayer = {}
+    if agent.node_name:
+        _reject_conflict(layer, "agent.node_name", "node_name", differs=agent.node_name != settings.node_name)
+        aliased["node_name"] = layer["agent.node_name"]
+    if agent.address:
+        _reject_conflict(layer, "agent.address", "listen_addr", differs=address.host not in ("", agent.address))
+        address = address._replace(host=agent.address)
+        aliased["listen_addr"] = ConfigValue(str(address), layer["agent.address"].origin)
+    if agent.port is not None:
+        _reject_conflict(layer, "agent.port", "listen_addr", differs=agent.port != address.port)
+        aliased["listen_addr"] = ConfigValue(str(address._replace(port=agent.port)), layer["agent.port"].origin)
+    return aliased
+
+
+def _reject_conflict(layer: ConfigLayer, alias: str, key: str, *, differs: bool) -> None:
+    if differs and key in layer:
+        first, second = layer[alias], layer[key]
+        raise InvalidConfig(
+            f"`{alias}` is {first.value} ({first.origin}), but `{key}` is {second.value} ({second.origin}).",
+            where=str(first.origin),
+            hint="Both keys set the same value. Remove one of them.",
+        )
 
 
 def _to_config_error(error: ValidationError, layer: ConfigLayer) -> InvalidConfig:

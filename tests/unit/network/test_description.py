@@ -1,0 +1,74 @@
+"""The description that a node advertises."""
+
+from datetime import UTC, datetime
+
+import psutil
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from iarnet.config.settings import Settings
+from iarnet.errors import InvalidConfig
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.resources import GIB, Capacity, Resources
+from iarnet.network.description import check_node_id, describe_node, quantize
+from tests.stores import new_store
+
+NODE_ID = "0b5e3f0e-6a55-8c0f-9d3c-1f2a3b4c5d6e"
+
+
+@pytest.fixture
+async def store(tmp_path):
+    store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
+    yield store
+    await store.aclose()
+
+
+async def save_provider(store, used_gib=0.0, **info):
+    total, used = Resources(memory_bytes=10 * GIB), Resources(memory_bytes=int(used_gib * GIB))
+    state = ProviderState(
+        info=ProviderInfo(**{"id": "local", "name": "Local", "type": "docker", "home": "here"} | info),
+        status="active",
+        capacity=Capacity(total=total, used=used, available=total.minus(used)),
+        health=ProviderHealth(reachable=True),
+        seen_at=datetime.now(UTC),
+    )
+    await store.providers.save_state(state)
+
+
+async def test_describes_the_machine_and_only_its_own_providers(store, tmp_path):
+    settings = Settings(data_dir=tmp_path, node_name="here", agent={"region": "west", "datacenter": "dc2"})
+    await save_provider(store, name="n" * 300, labels={"long": "x" * 300} | {f"k{n}": "v" for n in range(40)})
+    await save_provider(store, id="foreign", home="there")
+
+    info = await describe_node(settings, store, node_id=NODE_ID, address="10.0.0.1:50051", is_admin=True)
+
+    assert (info.name, info.region, info.datacenter, info.mode) == ("here", "west", "dc2", "Master")
+    assert info.resources.memory_bytes == psutil.virtual_memory().total
+    assert [(provider.id, provider.host) for provider in info.providers] == [("local", "10.0.0.1")]
+    closed = await describe_node(settings, store, node_id=NODE_ID, allow_remote_access=False)
+    assert (closed.providers, closed.allow_remote_access, closed.mode) == ((), False, "Slave")
+
+
+async def test_free_capacity_changes_only_with_a_large_variation(store, tmp_path):
+    settings, info, seen = Settings(data_dir=tmp_path, node_name="here"), None, []
+    for used_gib in (2.4, 2.6, 2.4, 2.6, 2.9, 2.4):
+        await save_provider(store, used_gib)
+        info = await describe_node(settings, store, node_id=NODE_ID, previous=info)
+        seen.append(info.providers[0].available.memory_bytes / GIB)
+    assert seen == [8, 8, 8, 8, 7, 7]
+
+
+@given(st.integers(0, 2**50), st.integers(0, 2**50), st.none() | st.integers(0, 2**50))
+def test_quantized_value_is_close_bounded_and_stable(value, total, previous):
+    result = quantize(value, total, previous)
+    assert 0 <= result <= total
+    assert abs(result - min(value, total)) <= total * 0.075 + 1
+    assert quantize(value, total, result) == result
+
+
+def test_configured_node_id_only_asserts_the_derived_one(tmp_path):
+    for configured in ("", NODE_ID, NODE_ID.upper()):
+        check_node_id(Settings(data_dir=tmp_path, agent={"node_id": configured}), NODE_ID)
+    with pytest.raises(InvalidConfig, match=f"is mine, but .* is {NODE_ID}"):
+        check_node_id(Settings(data_dir=tmp_path, agent={"node_id": "mine"}), NODE_ID)
