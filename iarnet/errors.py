@@ -28,6 +28,7 @@ IarnetError
 │   └── GatewayUnavailable 503 (retryable), GatewayRefused 422
 ├── AuthorityError 502
 │   └── AuthorityUnavailable 503, AuthorityRefused 422, RateLimited 429
+├── DiscoveryFailed 502 (retryable)
 ├── Cancelled 409
 ├── StoreUnavailable 503 (retryable)
 └── PrerequisiteMissing 503
@@ -340,6 +341,13 @@ class RateLimited(AuthorityError):
 
     status = 429
     retry_after_s: float = 3600.0
+
+
+class DiscoveryFailed(IarnetError):
+    """A source of peer addresses is unreachable, refused a request or sent a malformed response."""
+
+    status = 502
+    retryable = True
 
 
 class Cancelled(IarnetError):

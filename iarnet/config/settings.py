@@ -13,10 +13,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal, get_args, get_origin
 
-from pydantic import BaseModel, Field, ValidationError
+from pydantic import BaseModel, Field, SecretStr, ValidationError
 from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
+from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.sections import (
     AnalysisSettings,
     BuildSettings,
@@ -79,9 +80,7 @@ class Settings(Value):
     allowed_hosts: tuple[str, ...] = Field(
         default=(), description="additional host names that the API accepts in the `Host` header"
     )
-    initial_peers: tuple[PeerAddress, ...] = Field(
-        default=(), description="peers to contact first (`host:port`); currently unused"
-    )
+    initial_peers: tuple[PeerAddress, ...] = Field(default=(), description="peers to contact first (`host:port`)")
     workspace_dir: FilePath = Field(
         default_factory=lambda data: data["data_dir"] / "workspaces",
         description="directory that holds fetched Git repositories",
@@ -100,6 +99,7 @@ class Settings(Value):
     logging: LoggingSettings = LoggingSettings()
     tls: TlsSettings = TlsSettings()
     grpc: GrpcSettings = GrpcSettings()
+    discovery: DiscoverySettings = DiscoverySettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
     gateway: GatewaySettings = GatewaySettings()
@@ -205,6 +205,8 @@ def format_config_value(field: str, value: Any) -> Any:
         return format_size(value)
     if field.endswith("_millis"):
         return format_milli_units(value)
+    if isinstance(value, SecretStr):
+        return "***"
     if isinstance(value, Path):
         return str(value)
     return list(value) if isinstance(value, tuple) else value
