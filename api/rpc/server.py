@@ -1,6 +1,6 @@
-"""The node's gRPC server: authorization, rich error statuses, health checking and reflection."""
+"""The gRPC server for callers without a member's certificate: authorization, health checking and reflection."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 
 import grpc
@@ -10,15 +10,24 @@ from grpc_reflection.v1alpha import reflection
 
 from api.access import Authenticator, authorize, create_undeclared_error
 from api.errors import to_iarnet_error
+from api.rpc.peer import UNARY_METHODS
 from iarnet.errors import IarnetError, Unauthorized
 from iarnet.models.access import Action, Principal, Resource
+from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE, PEER_SERVICE_NAMES
+from iarnet.network.transport.listener import add_peer_methods
 from iarnet.network.transport.status import abort_with_error
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer, add_CodeAnalysisServiceServicer_to_server
 
 ANALYSIS_SERVICE = "CodeAnalysisService"
 _NODE = Resource(kind="node")
-# Like `/api/health`, the health check needs no token, because load balancers have none.
-PUBLIC_METHODS = frozenset({f"/{health.SERVICE_NAME}/Check"})
+PUBLIC_METHODS = frozenset(
+    {
+        # Like `/api/health`, the health check needs no token, because load balancers have none.
+        f"/{health.SERVICE_NAME}/Check",
+        # Peers have no token either. On this server the peer service trusts no caller, and refuses `CallProvider`.
+        *(f"/{service}/{method}" for service in PEER_SERVICE_NAMES for method in UNARY_METHODS),
+    }
+)
 REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
     f"/{ANALYSIS_SERVICE}/AnalyzeCode": ("analysis.run", _NODE),
     f"/{health.SERVICE_NAME}/List": ("node.read", _NODE),
@@ -27,22 +36,39 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
 }
 """The action and resource that each method requires. A method that is neither listed nor public is denied."""
 # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
-_OPTIONS = (("grpc.so_reuseport", 0), ("grpc.max_receive_message_length", 64 * 1024))
-_MAX_CONCURRENT_RPCS = 32
+_OPTIONS = (
+    *CONNECTION_OPTIONS,
+    ("grpc.so_reuseport", 0),
+    # One connection cannot take all slots.
+    ("grpc.max_concurrent_streams", 16),
+    ("grpc.max_connection_idle_ms", 300_000),
+)
+_MAX_CONCURRENT_RPCS = 64
 
 _Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[grpc.RpcMethodHandler | None]]
 
 
-async def create_grpc_server(authenticate: Authenticator, analysis: CodeAnalysisServiceServicer) -> grpc.aio.Server:
-    """Create the gRPC server. The caller binds a port and starts it."""
+async def create_grpc_server(
+    authenticate: Authenticator,
+    analysis: CodeAnalysisServiceServicer | None,
+    peer_methods: Mapping[str, grpc.RpcMethodHandler] | None = None,
+) -> grpc.aio.Server:
+    """Create a server with the given services. The caller binds a port and starts it."""
     server = grpc.aio.server(
         interceptors=[_AuthInterceptor(authenticate)], options=_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS
     )
-    add_CodeAnalysisServiceServicer_to_server(analysis, server)  # type: ignore[no-untyped-call]
+    services = []
+    if analysis:
+        add_CodeAnalysisServiceServicer_to_server(analysis, server)  # type: ignore[no-untyped-call]
+        services.append(ANALYSIS_SERVICE)
+    if peer_methods:
+        add_peer_methods(server, peer_methods)
+        services.append(PEER_SERVICE)
     health_servicer = health.aio.HealthServicer()
     health_pb2_grpc.add_HealthServicer_to_server(health_servicer, server)
-    await health_servicer.set(ANALYSIS_SERVICE, HealthCheckResponse.SERVING)
-    reflection.enable_server_reflection([ANALYSIS_SERVICE, health.SERVICE_NAME, reflection.SERVICE_NAME], server)
+    for service in services:
+        await health_servicer.set(service, HealthCheckResponse.SERVING)
+    reflection.enable_server_reflection([*services, health.SERVICE_NAME, reflection.SERVICE_NAME], server)
     return server
 
 

@@ -104,6 +104,8 @@ class DefaultListGroup(TyperGroup):
 
 def main() -> None:
     """Run the CLI."""
+    # gRPC's core bypasses the log, and would print a line for every failed TLS handshake of a stranger.
+    os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
     try:
         _program()
     finally:

@@ -360,6 +360,10 @@ class GrpcTlsSettings(TlsSettings):
 class GrpcSettings(Value):
     """The gRPC server."""
 
+    analysis_listen_addr: Annotated[str, AfterValidator(_validate_optional_address)] = Field(
+        default="",
+        description="separate listen address of `CodeAnalysisService`, which a member of a network needs to offer it",
+    )
     tls: GrpcTlsSettings = GrpcTlsSettings()
 
 

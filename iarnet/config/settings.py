@@ -71,7 +71,7 @@ class Settings(Value):
         default=":8083", description="listen address of the HTTP API; see *Network access* if it has no host"
     )
     peer_listen_addr: ListenAddressOrNone = Field(
-        default=":50051", description="listen address of the gRPC `CodeAnalysisService`; `none` disables it"
+        default=":50051", description="listen address of the gRPC services; `none` accepts no connections"
     )
     respawn: bool = Field(default=True, description="restart the node automatically if it is killed (Linux only)")
     insecure_listen: bool = Field(
@@ -124,6 +124,19 @@ class Settings(Value):
         return self._resolve_listen_address(self.peer_listen_addr, tls_enabled=self.grpc_tls.enabled)
 
     @property
+    def member_peer_address(self) -> SocketAddress | None:
+        """The listen address of a member of a network. It always uses mTLS, so no host means all interfaces."""
+        if self.peer_listen_addr == "none":
+            return None
+        return self._resolve_listen_address(self.peer_listen_addr, tls_enabled=True)
+
+    @property
+    def analysis_address(self) -> SocketAddress | None:
+        """The separate listen address of `CodeAnalysisService`, if any, resolved like `api_address`."""
+        text = self.grpc.analysis_listen_addr
+        return self._resolve_listen_address(text, tls_enabled=self.grpc_tls.enabled) if text else None
+
+    @property
     def grpc_tls(self) -> TlsSettings:
         """The TLS settings of gRPC: its own if enabled, otherwise the API's."""
         return self.grpc.tls if self.grpc.tls.enabled else self.tls
@@ -140,7 +153,7 @@ class Settings(Value):
 
     @property
     def grpc_address_file(self) -> Path:
-        """The file in which a running node stores its gRPC `host:port`."""
+        """The file in which a running node stores the `host:port` of its `CodeAnalysisService`."""
         return self.data_dir / "grpc_address"
 
     def _resolve_listen_address(self, text: str, *, tls_enabled: bool) -> SocketAddress:

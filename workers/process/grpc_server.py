@@ -1,7 +1,14 @@
-"""Runs the gRPC server in the node's process."""
+"""Runs the gRPC servers in the node's process.
+
+| port | callers | services |
+|---|---|---|
+| `peer_listen_addr`, outside a network | anyone | the plaintext exchange, and `CodeAnalysisService` with the token |
+| `peer_listen_addr`, on a member | members, over mTLS | `PeerService` |
+| `grpc.analysis_listen_addr`, if set | holders of the token | `CodeAnalysisService`, which then is only here |
+"""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
@@ -17,67 +24,138 @@ from workers.wiring.analysis import run_builtin_analysis
 if TYPE_CHECKING:
     import grpc
 
+PeerMethods = Mapping[str, "grpc.RpcMethodHandler"]
+OnBind = Callable[[SocketAddress | None], None]
+"""Called with the bound address, or with None when the first attempt to bind fails."""
+
 # Interval between attempts to bind a port that is in use.
 _BIND_RETRY_INTERVAL_S = 1.0
+# Lets calls that are finishing send their last messages.
+_STOP_GRACE_S = 0.5
 log = structlog.get_logger()
 
 
-@asynccontextmanager
-async def run_grpc_server(settings: Settings, projects: ProjectPathResolver, token: str) -> AsyncIterator[None]:
-    """Run the gRPC server in the background for the duration of the block.
-
-    Node startup does not wait for it. If the port is in use, binding is retried until it succeeds.
+class GrpcServers:
+    """Each `serve_` method runs one server until it is cancelled. A port in use is retried until it is free.
 
     Raises:
         InvalidConfig: The TLS files cannot be read.
     """
-    if settings.peer_address is None:
+
+    def __init__(self, settings: Settings, projects: ProjectPathResolver, token: str) -> None:
+        self._settings = settings
+        self._projects = projects
+        self._token = token
+        is_used = settings.peer_address or settings.analysis_address
+        self._key_pair = _read_key_pair(settings.grpc_tls) if is_used else None
+
+    async def serve_analysis(self) -> None:
+        """Serve `CodeAnalysisService` alone: on its own address, or else on the peer port."""
+        if address := self._settings.analysis_address:
+            await self._serve_tokens(address, "grpc.analysis_listen_addr", {}, lambda _: None, with_analysis=True)
+        elif address := self._settings.peer_address:
+            await self._serve_tokens(address, "peer_listen_addr", {}, lambda _: None, with_analysis=True)
+
+    async def serve_strangers(self, address: SocketAddress, peer_methods: PeerMethods, on_bind: OnBind) -> None:
+        """Serve the peer port of a node outside a network."""
+        with_analysis = self._settings.analysis_address is None
+        await self._serve_tokens(address, "peer_listen_addr", peer_methods, on_bind, with_analysis=with_analysis)
+
+    async def serve_members(
+        self,
+        address: SocketAddress,
+        server: "grpc.aio.Server",
+        credentials: "grpc.ServerCredentials",
+        on_bind: OnBind,
+    ) -> None:
+        """Serve the peer port of a member."""
+        if self._settings.analysis_address is None:
+            hint = "Set grpc.analysis_listen_addr to offer it on another address."
+            log.info("CodeAnalysisService is not served: the peer port accepts only members", hint=hint)
+        async with _listen(server, address, "peer_listen_addr", credentials, on_bind) as bound:
+            log.info("peer service listening", address=str(bound), security="mTLS")
+            await asyncio.Event().wait()
+
+    async def _serve_tokens(
+        self, address: SocketAddress, key: str, peer_methods: PeerMethods, on_bind: OnBind, *, with_analysis: bool
+    ) -> None:
+        # Import in a thread, so that the node can resume its work in the meantime.
+        create_server = await asyncio.to_thread(
+            self._import_server_factory, peer_methods, with_analysis=with_analysis
+        )
+        import grpc
+
+        credentials = grpc.ssl_server_credentials([self._key_pair]) if self._key_pair else None
+        async with _listen(await create_server(), address, key, credentials, on_bind) as bound:
+            local = str(bound._replace(host="localhost") if bound.host in ("0.0.0.0", "::") else bound)
+            log.info("gRPC server listening", address=local)
+            try:
+                if with_analysis:
+                    self._settings.grpc_address_file.write_text(local)
+                await asyncio.Event().wait()
+            finally:
+                if with_analysis:
+                    self._settings.grpc_address_file.unlink(missing_ok=True)
+
+    def _import_server_factory(
+        self, peer_methods: PeerMethods, *, with_analysis: bool
+    ) -> Callable[[], Awaitable["grpc.aio.Server"]]:
+        from api.rpc.analysis import AnalysisServicer
+        from api.rpc.server import create_grpc_server
+
+        analysis = AnalysisServicer(self._projects, run_builtin_analysis) if with_analysis else None
+        return lambda: create_grpc_server(create_authenticator(self._token), analysis, peer_methods)
+
+
+@asynccontextmanager
+async def run_grpc_server(settings: Settings, projects: ProjectPathResolver, token: str) -> AsyncIterator[None]:
+    """Serve only `CodeAnalysisService`, in the background, for the duration of the block.
+
+    Raises:
+        InvalidConfig: The TLS files cannot be read.
+    """
+    async with run_in_background(GrpcServers(settings, projects, token).serve_analysis(), "gRPC server"):
         yield
-        return
-    key_pair = _read_key_pair(settings.grpc_tls)
-    task = asyncio.create_task(_serve(settings, settings.peer_address, key_pair, projects, token))
+
+
+@asynccontextmanager
+async def run_in_background(work: Coroutine[None, None, None], name: str) -> AsyncIterator[asyncio.Task[None]]:
+    """Run `work` as a task, log its failure, and cancel and await it at the end of the block."""
+    task = asyncio.create_task(work, name=name)
     task.add_done_callback(_log_failure)
     try:
-        yield
+        yield task
     finally:
         task.cancel()
         await asyncio.wait([task])
 
 
-async def _serve(
-    settings: Settings,
+@asynccontextmanager
+async def _listen(
+    server: "grpc.aio.Server",
     address: SocketAddress,
-    key_pair: tuple[bytes, bytes] | None,
-    projects: ProjectPathResolver,
-    token: str,
-) -> None:
-    # Import in a thread, so that the node can resume its work in the meantime.
-    create_server = await asyncio.to_thread(_import_server_factory, projects, token)
-    server = await create_server()
-    port = await _bind(server, address, key_pair)
-    await server.start()
-    host = "localhost" if address.host in ("0.0.0.0", "::") else address.host
-    settings.grpc_address_file.write_text(str(SocketAddress(host, port)))
-    log.info("gRPC server listening", address=str(SocketAddress(host, port)))
+    key: str,
+    credentials: "grpc.ServerCredentials | None",
+    on_bind: OnBind,
+) -> AsyncIterator[SocketAddress]:
+    bound = address._replace(port=await _bind(server, address, key, credentials, on_bind))
     try:
-        await server.wait_for_termination()
+        await server.start()
+        on_bind(bound)
+        yield bound
     finally:
-        settings.grpc_address_file.unlink(missing_ok=True)
-        await server.stop(grace=None)
+        await server.stop(_STOP_GRACE_S)
 
 
-def _import_server_factory(projects: ProjectPathResolver, token: str) -> Callable[[], Awaitable["grpc.aio.Server"]]:
-    from api.rpc.analysis import AnalysisServicer
-    from api.rpc.server import create_grpc_server
-
-    return lambda: create_grpc_server(create_authenticator(token), AnalysisServicer(projects, run_builtin_analysis))
-
-
-async def _bind(server: "grpc.aio.Server", address: SocketAddress, key_pair: tuple[bytes, bytes] | None) -> int:
+async def _bind(
+    server: "grpc.aio.Server",
+    address: SocketAddress,
+    key: str,
+    credentials: "grpc.ServerCredentials | None",
+    on_bind: OnBind,
+) -> int:
     """Bind the server, retrying until the address is free, and return the port."""
-    import grpc
-
-    credentials, warned = grpc.ssl_server_credentials([key_pair]) if key_pair else None, False
+    warned = False
     while True:
         try:
             # Test the bind first: gRPC reports bind failures directly to stderr, bypassing the log.
@@ -87,8 +165,9 @@ async def _bind(server: "grpc.aio.Server", address: SocketAddress, key_pair: tup
             return int(server.add_secure_port(str(address), credentials))
         except (OSError, RuntimeError) as error:
             if not warned:
-                hint = "Set peer_listen_addr to another address or to `none`. Binding is retried until it succeeds."
+                hint = f"Set {key} to another address. Binding is retried until it succeeds."
                 log.warning("gRPC server cannot bind", address=str(address), reason=str(error), hint=hint)
+                on_bind(None)
             warned = True
             await asyncio.sleep(_BIND_RETRY_INTERVAL_S)
 
@@ -106,4 +185,4 @@ def _read_key_pair(tls: TlsSettings) -> tuple[bytes, bytes] | None:
 
 def _log_failure(task: asyncio.Task[None]) -> None:
     if not task.cancelled() and (error := task.exception()):
-        log.error("gRPC server failed", reason=repr(error))
+        log.error(f"{task.get_name()} failed", reason=repr(error), exc_info=error)

@@ -92,9 +92,9 @@ def test_generated_code_is_up_to_date(tmp_path: Path) -> None:
         "-Iiarnet/rpc=proto",
         f"--python_out={tmp_path}",
         f"--pyi_out={tmp_path}",
-        f"--grpc_python_out={tmp_path}",
     ]
-    subprocess.run([*command, "proto/analysis.proto"], cwd=ROOT, check=True)
+    subprocess.run([*command, f"--grpc_python_out={tmp_path}", "proto/analysis.proto"], cwd=ROOT, check=True)
+    subprocess.run([*command, "proto/peer.proto"], cwd=ROOT, check=True)
     for generated in (tmp_path / "iarnet" / "rpc").iterdir():
         assert generated.read_text() == (ROOT / "iarnet" / "rpc" / generated.name).read_text(), "run `make protos`"
 

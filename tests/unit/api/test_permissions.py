@@ -17,8 +17,10 @@ from starlette.types import Message
 from api.app import ROUTERS, create_app
 from api.context import ApiContext
 from api.permissions import is_public, list_public_paths, list_requirements
+from api.rpc.peer import UNARY_METHODS
 from api.rpc.server import PUBLIC_METHODS, REQUIRED_PERMISSIONS, create_grpc_server
 from iarnet.models.access import Action, Principal
+from iarnet.network.transport.channels import PEER_SERVICE_NAMES
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
 
 ROUTES = [route for router in ROUTERS for route in router.routes]
@@ -127,7 +129,8 @@ async def test_every_rpc_declares_a_permission(channel: grpc.aio.Channel) -> Non
     names = [service.name async for reply in stream for service in reply.list_services_response.service]
     pool = descriptor_pool.Default()
     methods = {f"/{name}/{method.name}" for name in names for method in pool.FindServiceByName(name).methods}
-    assert methods == PUBLIC_METHODS | set(REQUIRED_PERMISSIONS)
+    aliases = {f"/{name}/{method}" for name in PEER_SERVICE_NAMES for method in UNARY_METHODS}
+    assert methods | aliases == PUBLIC_METHODS | set(REQUIRED_PERMISSIONS)
 
 
 async def test_every_rpc_denies_a_principal_without_its_permission(channel: grpc.aio.Channel) -> None:
