@@ -12,7 +12,13 @@ APT_ENV = {"DEBIAN_FRONTEND": "noninteractive"}
 APT_SECONDS = 900
 
 
-FOR_TESTS = {"ip": "iproute2", "sshd": "openssh-server", "initdb": "postgresql-15"}
+FOR_TESTS = {
+    "ip": "iproute2",
+    "iptables": "iptables",
+    "sysctl": "procps",
+    "sshd": "openssh-server",
+    "initdb": "postgresql-15",
+}
 # Debian installs these programs outside PATH.
 EXTRA_PATH = "/usr/sbin:/usr/lib/postgresql/15/bin"
 

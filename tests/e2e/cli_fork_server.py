@@ -3,6 +3,7 @@
 A request is a JSON line on standard input. The reply is the exit status, negative for a signal.
 """
 
+import ctypes
 import json
 import os
 import sys
@@ -25,7 +26,9 @@ def serve() -> None:
         print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), flush=True)
 
 
-def call(words: list[str], environment: dict[str, str], directory: str, out: str, err: str) -> None:
+def call(words: list[str], environment: dict[str, str], directory: str, out: str, err: str, netns: str) -> None:
+    if netns and ctypes.CDLL(None).setns(os.open(netns, os.O_RDONLY), 0):
+        raise OSError(f"cannot enter the network namespace {netns}")
     for stream, file in enumerate((os.devnull, out, err)):
         os.dup2(os.open(file, os.O_RDWR | os.O_CREAT), stream)
     os.chdir(directory)

@@ -35,14 +35,16 @@ class CommandResult:
         return [json.loads(line) for line in self.out.splitlines() if line.startswith("{")]
 
 
-def run_cli(words: Sequence[str], environment: dict[str, str], directory: Path, timeout_s: float) -> CommandResult:
-    """Run one command without standard input, and kill it after `timeout_s`."""
+def run_cli(
+    words: Sequence[str], environment: dict[str, str], directory: Path, timeout_s: float, netns: str = ""
+) -> CommandResult:
+    """Run one command without standard input, optionally in a network namespace, and kill it after `timeout_s`."""
     server = _start_fork_server()
     assert server.stdin
     assert server.stdout
     with TemporaryDirectory(prefix="iarnet-output-") as folder:
         outputs = {stream: f"{folder}/{stream}" for stream in ("out", "err")}
-        request = {"words": words, "environment": environment, "directory": str(directory), **outputs}
+        request = {"words": words, "environment": environment, "directory": str(directory), "netns": netns, **outputs}
         print(json.dumps(request), file=server.stdin, flush=True)
         try:
             select([server.stdout], [], [], timeout_s)
