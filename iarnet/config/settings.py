@@ -328,10 +328,16 @@ def _to_config_error(error: ValidationError, layer: ConfigLayer) -> InvalidConfi
         key = next((k for k in layer if f"{loc}.".startswith(f"{k}.") or k.startswith(f"{loc}.")), loc)
         origin = layer[key].origin if key in layer else ConfigOrigin()
         where = where or str(origin)
-        lines.append(f"`{loc}` {_describe_problem(problem)} ({origin})")
+        shown = {**problem, "input": "***"} if _is_secret(loc) else problem
+        lines.append(f"`{loc}` {_describe_problem(shown)} ({origin})")
     return InvalidConfig(
         "\n".join(lines), where=where, hint="See docs/configuration.md for the valid values of each key."
     )
+
+
+def _is_secret(key: str) -> bool:
+    field = list_config_keys().get(key)
+    return field is not None and SecretStr in (field.annotation, *get_args(field.annotation))
 
 
 def _describe_problem(problem: Mapping[str, object]) -> str:

@@ -29,7 +29,7 @@ class _Instance(BaseModel):
 
 
 class _Instances(RootModel[list[_Instance]]):
-    pass
+    root: list[_Instance] = Field(fail_fast=True)
 
 
 class ConsulSource:
@@ -46,8 +46,9 @@ class ConsulSource:
         index = "0"
         while True:
             query = {"passing": "true", "index": index, "wait": f"{WATCH_S}s"}
-            # Consul adds up to a sixteenth to the wait.
-            content, headers = await self._client.request("GET", self._path, query=query, wait_s=WATCH_S * 17 / 16)
+            # The first query returns at once. For the others, Consul adds up to a sixteenth to the wait.
+            wait_s = 0 if index == "0" else WATCH_S * 17 / 16
+            content, headers = await self._client.request("GET", self._path, query=query, wait_s=wait_s)
             instances = self._client.parse(_Instances, content).root
             yield [str(SocketAddress(i.service.address or i.node.address, i.service.port)) for i in instances]
             # After a restore, the index goes backward; the latest one is valid either way.

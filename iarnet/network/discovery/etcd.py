@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from typing import Any, TypeVar
 
-from pydantic import Base64Bytes, BaseModel
+from pydantic import Base64Bytes, BaseModel, Field
 
 from iarnet.config.discovery import EtcdDiscoverySettings
 from iarnet.errors import DiscoveryFailed
@@ -36,9 +36,12 @@ class _Entry(BaseModel):
         return self.value[: MAX_ADDRESS_LENGTH + 1].decode(errors="replace")
 
 
-class _Range(BaseModel):
+class _Response(BaseModel):
     header: _Header
-    kvs: list[_Entry] = []
+
+
+class _Range(_Response):
+    kvs: list[_Entry] = Field(default=[], fail_fast=True)
 
 
 class _Event(BaseModel):
@@ -48,7 +51,7 @@ class _Event(BaseModel):
 
 class _Changes(BaseModel):
     canceled: bool = False
-    events: list[_Event] = []
+    events: list[_Event] = Field(default=[], fail_fast=True)
 
 
 class _WatchMessage(BaseModel):
@@ -120,13 +123,13 @@ class EtcdRegistration:
             ],
             "failure": [{"request_put": {"key": key, "value": value, "lease": lease}}],
         }
-        await self._session.call("/v3/kv/txn", transaction, _Range)
+        await self._session.call("/v3/kv/txn", transaction, _Response)
 
     async def remove(self) -> None:
         """Revoke the lease, which deletes the key. If that fails, it is left to expire."""
         lease_id, self._lease_id = self._lease_id, 0
         if lease_id:
-            await self._session.call("/v3/lease/revoke", {"ID": str(lease_id)}, _Range)
+            await self._session.call("/v3/lease/revoke", {"ID": str(lease_id)}, _Response)
 
     async def _keep_lease_alive(self) -> bool:
         if not self._lease_id:

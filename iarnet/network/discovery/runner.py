@@ -201,8 +201,8 @@ def _log_registration(source: str, address: str) -> None:
 
 async def _deregister(registration: Registration) -> None:
     try:
-        async with asyncio.timeout(_DEREGISTER_TIMEOUT_S):
-            await registration.remove()
+        # Before Python 3.11.3, `asyncio.timeout` raises no `TimeoutError` in a task that is being cancelled.
+        await asyncio.wait_for(registration.remove(), _DEREGISTER_TIMEOUT_S)
     except (IarnetError, TimeoutError) as error:
         problem = str(error) or "The request timed out."
         log.warning("deregistration failed; the entry will expire", source=registration.name, problem=problem)
