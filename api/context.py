@@ -6,6 +6,7 @@ This module does not import FastAPI, because the process builds the context befo
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
+from typing import TYPE_CHECKING
 
 from temporalio.client import Client
 
@@ -19,6 +20,9 @@ from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 
+if TYPE_CHECKING:
+    from iarnet.network.membership.service import Membership
+
 
 @dataclass(frozen=True, kw_only=True)
 class ApiContext:
@@ -28,6 +32,7 @@ class ApiContext:
         replay: Replays a run, given a workflow ID and a run ID (None for the latest run).
         analyze: Analyzes a repository with the given application variables, without importing it.
         network: None in a process that serves only the API.
+        membership: None in a process that runs no network (`iarnet api`).
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -50,6 +55,7 @@ class ApiContext:
     replay: Callable[[str, str | None], Awaitable[ReplayReport]]
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
     network: NetworkControl | None = None
+    membership: "Membership | None" = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

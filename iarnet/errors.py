@@ -5,7 +5,7 @@ The number is the HTTP status; a class without one inherits it.
 IarnetError
 ├── BadRequest 400
 │   ├── InvalidInput
-│   │   └── InvalidCertificate 422
+│   │   └── InvalidCertificate 422, InvalidJoinToken
 │   ├── InvalidConfig, InvalidUrl, InvalidComponent, WrongWorkflowId
 │   ├── NothingToRun 422, DependencyCycle 422, MissingVariable 422
 │   └── PayloadTooLarge 413
@@ -14,7 +14,7 @@ IarnetError
 ├── NotFound 404
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
-│       ConfirmationRequired
+│       ConfirmationRequired, ClockSkew, ProtocolMismatch
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -102,6 +102,10 @@ class InvalidCertificate(InvalidInput):
     status = 422
 
 
+class InvalidJoinToken(InvalidInput):
+    """A join token is malformed, expired, used up, or not known to the node that it names."""
+
+
 class InvalidConfig(BadRequest):
     """A configuration key or value is invalid."""
 
@@ -183,7 +187,15 @@ class VolumeUnavailable(Conflict):
 
 
 class ConfirmationRequired(Conflict):
-    """A deployment would leave data behind, and the request does not confirm that."""
+    """An operation would leave data behind or destroy it, and the request does not confirm that."""
+
+
+class ClockSkew(Conflict):
+    """The clocks of two nodes differ too much."""
+
+
+class ProtocolMismatch(Conflict):
+    """Two nodes speak different versions of the network protocol."""
 
 
 class SpecMismatch(Conflict):

@@ -18,6 +18,7 @@ from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.discovery import DiscoverySettings
+from iarnet.config.network import NetworkSettings
 from iarnet.config.sections import (
     AnalysisSettings,
     BuildSettings,
@@ -100,6 +101,7 @@ class Settings(Value):
     tls: TlsSettings = TlsSettings()
     grpc: GrpcSettings = GrpcSettings()
     discovery: DiscoverySettings = DiscoverySettings()
+    network: NetworkSettings = NetworkSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
     gateway: GatewaySettings = GatewaySettings()

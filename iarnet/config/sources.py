@@ -203,13 +203,14 @@ def _unknown_key_error(key: str, known: list[str], origin: ConfigOrigin) -> Inva
 
 
 _USERINFO = re.compile(r"(?<=://)([^/@:\s]*):([^/@\s]*)(?=@)")
+_JOIN_TOKEN = re.compile(r"\biarnet[0-9]+\.[A-Za-z0-9_-]{64,}")
 _SECRET_NAME = re.compile(r"secret|token|passw|key|credential", re.IGNORECASE)
 
 
 def mask_secrets(value: Any) -> Any:
-    """Return a value for display, masking passwords in URLs and entries whose names suggest a secret."""
+    """Return a value for display, masking URL passwords, join tokens and entries whose names suggest a secret."""
     if isinstance(value, Mapping):
         return {k: "***" if _SECRET_NAME.search(k) else mask_secrets(v) for k, v in value.items()}
     if isinstance(value, str):
-        return _USERINFO.sub(r"\1:***", value)
+        return _JOIN_TOKEN.sub("***", _USERINFO.sub(r"\1:***", value))
     return [mask_secrets(v) for v in value] if isinstance(value, (list, tuple)) else value

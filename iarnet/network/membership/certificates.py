@@ -92,6 +92,14 @@ def create_authority(now: datetime) -> Authority:
     return Authority(key, certificate.public_bytes(Encoding.DER))
 
 
+def load_authority(key: bytes, certificate: bytes) -> Authority:
+    """Return the CA with this PEM key and DER certificate. Raises `ValueError` unless they belong together."""
+    private_key = decode_private_key(key)
+    if private_key.public_key() != read_public_key(certificate):
+        raise ValueError("the key does not belong to the network's CA.")
+    return Authority(private_key, certificate)
+
+
 def read_member_certificate(certificate: bytes, authority: bytes) -> MemberCertificate:
     """Parse a member's certificate and check that `authority` signed it. Both are DER; validity is not checked.
 

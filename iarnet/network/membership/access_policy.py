@@ -1,0 +1,45 @@
+"""The allow list, the deny list and the remote-access switch: settings, and runtime changes that override them.
+
+A runtime change is kept as a difference from the settings. It is forgotten once the settings agree with it, so that
+later edits of the settings take effect again.
+"""
+
+from collections.abc import Iterable
+
+from iarnet.config.network import NetworkSettings
+from iarnet.models.base import Value
+from iarnet.models.membership import AccessListName
+from iarnet.network.membership.credentials import AccessLists
+
+
+class PolicyChanges(Value):
+    """Differences from the settings. In `allow` and `deny`, true adds an entry and false removes one."""
+
+    allow: dict[str, bool] = {}
+    deny: dict[str, bool] = {}
+    allow_remote_access: bool | None = None
+
+    def set_entries(self, list_name: AccessListName, nodes: Iterable[str], *, is_listed: bool) -> "PolicyChanges":
+        """Return the changes with nodes added to a list, or removed from it."""
+        return self.model_copy(update={list_name: getattr(self, list_name) | dict.fromkeys(nodes, is_listed)})
+
+    def drop_redundant(self, settings: NetworkSettings) -> "PolicyChanges":
+        """Return the changes that differ from the settings."""
+        is_redundant = self.allow_remote_access == settings.allow_remote_access
+        return PolicyChanges(
+            allow={node: listed for node, listed in self.allow.items() if listed != (node in settings.allow)},
+            deny={node: listed for node, listed in self.deny.items() if listed != (node in settings.deny)},
+            allow_remote_access=None if is_redundant else self.allow_remote_access,
+        )
+
+    def resolve_lists(self, settings: NetworkSettings) -> AccessLists:
+        """Return the lists in effect."""
+        return AccessLists(_apply(settings.allow, self.allow), _apply(settings.deny, self.deny))
+
+    def resolve_remote_access(self, settings: NetworkSettings) -> bool:
+        """Return whether remote access is on."""
+        return settings.allow_remote_access if self.allow_remote_access is None else self.allow_remote_access
+
+
+def _apply(configured: Iterable[str], changes: dict[str, bool]) -> frozenset[str]:
+    return frozenset(node for node in (*configured, *changes) if changes.get(node, True))

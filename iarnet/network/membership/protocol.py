@@ -1,0 +1,96 @@
+"""The JSON messages of the join listener. Binary fields are base64, and certificates and public keys are DER."""
+
+import json
+from datetime import datetime
+from typing import Self
+
+from pydantic import Field
+
+from iarnet.errors import ClockSkew, ProtocolMismatch
+from iarnet.models.base import Timestamp, Value
+from iarnet.models.membership import NodeReference
+from iarnet.models.network import PROTOCOL_VERSION
+from iarnet.network.membership.certificates import MAX_CLOCK_SKEW, PrivateKey, hash_authority, sign_data
+from iarnet.network.membership.state import Base64
+
+AUTHORITY_PATH = "/nodes/authority"
+REGISTER_PATH = "/nodes/register"
+RENEW_PATH = "/nodes/renew"
+
+
+class Message(Value):
+    """The fields that every version of the protocol has, so that a mismatch can be named."""
+
+    protocol_version: int = PROTOCOL_VERSION
+    time: Timestamp
+
+
+class AuthorityResponse(Message):
+    """The answer to `GET /nodes/authority`. The caller compares the certificate with a hash that it already has."""
+
+    authority: Base64
+    node_id: str
+
+
+class SignedRequest(Message):
+    """A request whose signature proves that the caller holds the key to be certified."""
+
+    signature: Base64 = b""
+
+    def encode_signed_data(self, authority: bytes) -> bytes:
+        """Return the signed bytes: the kind of request, the network, and all other fields."""
+        fields = json.dumps(self.model_dump(mode="json", exclude={"signature"}), sort_keys=True)
+        return f"iarnet {type(self).__name__}\0".encode() + hash_authority(authority) + fields.encode()
+
+    def sign(self, key: PrivateKey, authority: bytes) -> Self:
+        """Return the request with its signature."""
+        return self.model_copy(update={"signature": sign_data(key, self.encode_signed_data(authority))})
+
+
+class RegisterRequest(SignedRequest):
+    """The body of `POST /nodes/register`. `secret` comes from the join token."""
+
+    name: NodeReference
+    public_key: Base64
+    secret: Base64 = Field(repr=False)
+
+
+class RenewRequest(SignedRequest):
+    """The body of `POST /nodes/renew`. The certificate may have expired."""
+
+    certificate: Base64
+
+
+class CertificateResponse(Value):
+    """The answer to a registration or a renewal. Only a registration with an admin token gets `authority_key`."""
+
+    node_id: str
+    certificate: Base64
+    authority_key: Base64 = Field(default=b"", repr=False)
+    revocations: Base64
+    seed_addresses: tuple[str, ...]
+    admin_addresses: dict[str, str]
+
+
+def check_protocol_version(*, admin_version: object, node_version: object) -> None:
+    """Raise `ProtocolMismatch` unless both nodes speak the same version."""
+    if admin_version != node_version:
+        raise ProtocolMismatch(
+            f"The admin node speaks protocol version {admin_version!r:.20}, but this node speaks version "
+            f"{node_version!r:.20}.",
+            where="protocol version",
+            hint="Run the same version of IARNet on both nodes.",
+        )
+
+
+def check_clocks(*, admin_time: datetime, node_time: datetime) -> None:
+    """Raise `ClockSkew` if the clocks differ so much that certificates could be refused."""
+    skew = node_time - admin_time
+    if abs(skew) > MAX_CLOCK_SKEW:
+        raise ClockSkew(
+            f"Clock skew: this node's clock is {abs(skew).total_seconds():.0f} s "
+            f"{'ahead of' if node_time > admin_time else 'behind'} the admin node's; at most "
+            f"{MAX_CLOCK_SKEW.total_seconds():.0f} s are allowed.",
+            where="system clock",
+            hint="Synchronize the clocks of both machines, for example with NTP.",
+        )

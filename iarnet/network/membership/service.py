@@ -1,0 +1,636 @@
+"""A node's membership: creating, joining and leaving a network, and keeping the certificate current."""
+
+import asyncio
+import hashlib
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Protocol
+
+import structlog
+
+from iarnet.config.network import NetworkSettings, parse_advertised_address
+from iarnet.config.sections import SocketAddress, parse_address
+from iarnet.errors import (
+    ClockSkew,
+    ConfirmationRequired,
+    Conflict,
+    Forbidden,
+    IarnetError,
+    InvalidConfig,
+    NodeUnreachable,
+    NotFound,
+    StoreUnavailable,
+    Unauthorized,
+)
+from iarnet.models.membership import (
+    AccessListName,
+    CreatedJoinToken,
+    JoinTokenInfo,
+    MembershipProblem,
+    MembershipStatus,
+    RevokedNode,
+)
+from iarnet.models.network import Peer
+from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
+from iarnet.network.advertised_address import resolve_advertised_address
+from iarnet.network.membership import certificates
+from iarnet.network.membership.access_policy import PolicyChanges
+from iarnet.network.membership.credentials import REVOKED_HINT, Credentials, format_time
+from iarnet.network.membership.issuer import Issuer
+from iarnet.network.membership.member_directory import MemberDirectory
+from iarnet.network.membership.protocol import CertificateResponse, RenewRequest
+from iarnet.network.membership.revocations import RevocationList
+from iarnet.network.membership.state import Enrollment, MembershipFiles
+from iarnet.network.membership.tokens import parse_token
+
+if TYPE_CHECKING:
+    from iarnet.network.membership.client import JoinClient
+    from iarnet.network.membership.listener import JoinListener
+
+# The longest pause between checks, which also bounds the effect of a suspended machine or a corrected clock.
+_CHECK_INTERVAL_S = 30.0
+_FIRST_RETRY_S = 0.5
+_CONNECTION_POLL_S = 0.05
+log = structlog.get_logger()
+
+
+class NetworkHooks(Protocol):
+    """What the membership needs from the running network."""
+
+    @property
+    def advertised_address(self) -> str:
+        """The peer address that other nodes dial, or empty."""
+
+    def list_peers(self) -> Sequence[Peer]:
+        """Return the peers that gossip knows, without this node."""
+
+    def list_problems(self) -> Sequence[IarnetError]:
+        """Return what keeps the network from working, such as a peer port that is in use."""
+
+    async def apply_membership(self) -> None:
+        """Act on the current credentials, revocations, lists, addresses and remote-access switch. Never raises.
+
+        `Membership.credentials` is a new object after init and join, and None after leave. Other changes are made in
+        place. The method must not call init, join, leave or renew.
+        """
+
+    async def probe_address(self, address: str) -> None:
+        """Open and close a link to `host:port`. Raises like `Dialer.dial`."""
+
+    async def announce_departure(self) -> None:
+        """Tell the other members that this node leaves."""
+
+
+@dataclass(frozen=True)
+class _Member:
+    """The parts that exist only while the node is a member. `issuer` is None unless it is an admin node."""
+
+    credentials: Credentials
+    directory: MemberDirectory
+    issuer: Issuer | None
+
+
+class Membership:
+    """This node's identity and its membership in at most one network.
+
+    The owner sets `hooks` and keeps `run` running.
+
+    Args:
+        directory: Where the key and the membership are stored.
+        name: The name that the node asks for when it becomes a member.
+        listen_host: The join listener's host if `settings.join_listen_addr` has none.
+
+    Raises:
+        InvalidConfig: The stored key or membership is damaged, or they do not belong together.
+    """
+
+    def __init__(
+        self,
+        directory: Path,
+        settings: NetworkSettings,
+        *,
+        name: str,
+        listen_host: str,
+        clock: Callable[[], datetime],
+    ) -> None:
+        self.hooks: NetworkHooks | None = None
+        self._settings = settings
+        self._name = name
+        self._listen_host = listen_host
+        self._clock = clock
+        self._lifetime = timedelta(seconds=settings.certificate_lifetime_s)
+        self._files = MembershipFiles(directory)
+        self._files.update(policy_changes=self._files.state.policy_changes.drop_redundant(settings))
+        self.node_id = certificates.derive_node_id(self._files.key.public_key())
+        self._listener: JoinListener | None = None
+        self._lock = asyncio.Lock()
+        self._wake = asyncio.Event()
+        self._has_new_revocations = False
+        self._failures: dict[str, IarnetError] = {}
+        self._is_token_rejected = False
+        try:
+            self._member = self._load_member() if self._files.state.enrollment else None
+        except (Unauthorized, ValueError) as error:
+            raise self._files.create_damage_error(self._files.state_file, str(error)) from error
+
+    @property
+    def credentials(self) -> Credentials | None:
+        """The credentials, or None if the node is not a member."""
+        return self._member.credentials if self._member else None
+
+    @property
+    def name(self) -> str:
+        """The name in the node's certificate, which is fixed until it leaves; otherwise `node_name`."""
+        return self._member.credentials.member.name if self._member else self._name
+
+    @property
+    def allow_remote_access(self) -> bool:
+        """Whether other nodes may use this node's providers."""
+        return self._files.state.policy_changes.resolve_remote_access(self._settings)
+
+    @property
+    def join_address(self) -> str:
+        """The `host:port` at which this admin node issues certificates, or empty."""
+        if self._listener is None:
+            return ""
+        bound, configured = self._listener.address, self._settings.join_advertise_addr
+        if not configured and self._settings.advertise_addr not in ("", "none"):
+            configured = str(parse_advertised_address(self._settings.advertise_addr)).rpartition(":")[0]
+        return resolve_advertised_address(configured, bound)
+
+    @property
+    def seed_addresses(self) -> tuple[str, ...]:
+        """Peer addresses that an admin node named when this node joined or last renewed."""
+        return self._files.enrollment.seed_addresses if self._member else ()
+
+    def describe(self) -> MembershipStatus:
+        """Return the node's identity, membership and problems."""
+        lists = self._files.state.policy_changes.resolve_lists(self._settings)
+        status = MembershipStatus(
+            node_id=self.node_id,
+            name=self.name,
+            role="none",
+            address=self._get_address(),
+            allow_remote_access=self.allow_remote_access,
+            allow=tuple(sorted(lists.allow)),
+            deny=tuple(sorted(lists.deny)),
+            problems=tuple(
+                MembershipProblem(code=error.code, message=error.message, where=error.where, hint=error.hint)
+                for error in self._list_problems()
+            ),
+        )
+        if self._member is None:
+            return status
+        credentials = self._member.credentials
+        return status.model_copy(
+            update={
+                "role": "admin" if self._member.issuer else "member",
+                "network_id": certificates.hash_authority(credentials.authority).hex(),
+                "certificate_expires_at": credentials.member.expires_at,
+                "certificate_renews_at": credentials.renews_at,
+                "join_address": self.join_address,
+                "connected_peers": tuple(self._member.directory.list_connected_names()),
+                "revoked": tuple(sorted(credentials.revocation_list.signatures)),
+                "revocation_version": credentials.revocation_list.version,
+            }
+        )
+
+    async def run(self) -> None:
+        """Run the join listener, join with `network.join_token`, and renew the certificate, until cancelled."""
+        retry_s = _FIRST_RETRY_S
+        try:
+            while True:
+                self._wake.clear()
+                async with self._lock:
+                    is_done = await self._maintain()
+                pause_s = self._time_until_next_check() if is_done else retry_s
+                retry_s = _FIRST_RETRY_S if is_done else min(2 * retry_s, _CHECK_INTERVAL_S)
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(pause_s):
+                        await self._wake.wait()
+        finally:
+            await self._close_listener()
+
+    async def create_network(self) -> None:
+        """Create a network with this node as its first admin node.
+
+        Raises:
+            Conflict: The node is already a member, or the join listener's port is in use.
+        """
+        async with self._lock:
+            self._require_no_member()
+            # Bound first, so that a port conflict leaves the node unchanged.
+            listener = self._bind_listener()
+            now = self._clock()
+            authority = certificates.create_authority(now)
+            enrollment = Enrollment(
+                authority=authority.certificate,
+                authority_key=certificates.encode_private_key(authority.key),
+                certificate=authority.issue(
+                    self._files.key.public_key(), self._name, admin=True, now=now, lifetime=self._lifetime
+                ),
+            )
+            try:
+                self._files.update(enrollment=enrollment)
+            except StoreUnavailable:
+                if listener:
+                    await listener.aclose()
+                raise
+            await self._become_member(listener)
+        log.info("network created", node_id=self.node_id)
+
+    async def join(self, token: str, *, timeout_s: float) -> None:
+        """Redeem a token, then wait up to `timeout_s` seconds for a link to a member.
+
+        Raises:
+            Conflict: The node is already a member.
+            IarnetError: The registration failed, and nothing changed. See `Issuer.register` and `JoinClient`.
+            NodeUnreachable: The admin node is unreachable, or this node became a member but has no link yet.
+        """
+        async with self._lock:
+            self._require_no_member()
+            await self._register(token)
+            member = self._require_member()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                while not member.directory.list_connected_names():  # noqa: ASYNC110
+                    await asyncio.sleep(_CONNECTION_POLL_S)
+                return
+        reasons = await self._explain_missing_link()
+        if not member.directory.list_connected_names():
+            raise NodeUnreachable(
+                f"This node is now a member, but is not connected to any other member. {reasons}",
+                where="peer address",
+                hint="The node keeps trying, and needs no new token. Fix the cause, then check `iarnet network "
+                "status`. Other nodes dial a member at its network.advertise_addr.",
+            )
+
+    async def leave(self, *, force: bool) -> None:
+        """Leave the network and delete the certificate and the CA's key. The node keeps its key and ID.
+
+        Raises:
+            Conflict: The node is not a member.
+            ConfirmationRequired: No other admin node is running, and `force` is false.
+        """
+        async with self._lock:
+            member = self._require_member()
+            is_needed = member.issuer and not member.credentials.is_revoked(self.node_id)
+            if is_needed and not force and not member.directory.list_running_admins():
+                raise ConfirmationRequired(
+                    "No other admin node is running. If this is the last one, leaving deletes the key of the "
+                    "network's CA: no node can join, renew its certificate or be revoked afterwards.",
+                    where=self.name,
+                    hint="Invite another admin node with `iarnet network token --admin`, or pass --force.",
+                )
+            if self.hooks:
+                await self.hooks.announce_departure()
+            self._files.update(enrollment=None, spent_tokens=self._add_spent_token(self._settings.join_token))
+            self._member = None
+            self._failures.clear()
+            await self._close_listener()
+            await self._notify()
+        log.info("network left")
+
+    async def renew(self) -> None:
+        """Get a new certificate now, from this node's own CA key or from any admin node.
+
+        Raises:
+            Conflict: The node is not a member.
+            IarnetError: No admin node issued a certificate. The old one stays in use.
+        """
+        async with self._lock:
+            await self._renew(self._require_member())
+
+    def create_token(self, *, ttl: timedelta, uses: int, admin: bool) -> CreatedJoinToken:
+        """Create a join token that is redeemed at this node.
+
+        Raises:
+            Conflict: The node is not a member, or other nodes cannot reach its join listener.
+            Forbidden: The node is not an admin node.
+        """
+        issuer = self._require_issuer()
+        if not self.join_address:
+            raise self._failures.get("listener") or Conflict(
+                "This node has no join address, so nobody could redeem a token.",
+                where="network.join_listen_addr",
+                hint="Set network.join_listen_addr and network.join_advertise_addr, or use another admin node.",
+            )
+        return issuer.create_token(str(parse_peer_address(self.join_address)), ttl=ttl, uses=uses, admin=admin)
+
+    def list_tokens(self) -> list[JoinTokenInfo]:
+        """Return the tokens that this admin node issued. Raises `Conflict` or `Forbidden` on other nodes."""
+        return self._require_issuer().list_tokens()
+
+    def delete_token(self, token_id: str) -> None:
+        """Invalidate a token. Raises `NotFound`, or like `list_tokens`."""
+        self._require_issuer().delete_token(token_id)
+
+    async def revoke(self, node: str) -> RevokedNode:
+        """Revoke a member by name or ID. Raises like `Issuer.revoke` and `list_tokens`."""
+        revoked = self._require_issuer().revoke(node)
+        await self._notify()
+        log.info("node revoked", peer=revoked.name, peer_id=revoked.id)
+        return revoked
+
+    async def change_list(
+        self, list_name: AccessListName, *, add: Sequence[str] = (), remove: Sequence[str] = ()
+    ) -> None:
+        """Change the allow list or the deny list, and close the links that it excludes.
+
+        Raises:
+            NotFound: An entry in `remove` is not on the list. Nothing is changed.
+        """
+        changes = self._files.state.policy_changes
+        listed = getattr(changes.resolve_lists(self._settings), list_name)
+        if missing := [node for node in remove if node not in listed]:
+            hint = "Use the name or ID that `iarnet network status` shows."
+            raise NotFound(f"{missing[0]} is not on the {list_name} list.", where=missing[0], hint=hint)
+        changes = changes.set_entries(list_name, remove, is_listed=False)
+        await self._change_policy(changes.set_entries(list_name, add, is_listed=True))
+
+    async def set_remote_access(self, is_allowed: bool) -> None:
+        """Switch remote access on or off."""
+        changes = self._files.state.policy_changes
+        await self._change_policy(changes.model_copy(update={"allow_remote_access": is_allowed}))
+
+    def _load_member(self) -> _Member:
+        enrollment = self._files.enrollment
+        credentials = Credentials(
+            self._files.key,
+            enrollment.certificate,
+            enrollment.authority,
+            self._clock,
+            revocations=enrollment.revocations,
+            store_revocations=lambda revocations: self._store_revocations(credentials, revocations),
+        )
+        credentials.access_lists = self._files.state.policy_changes.resolve_lists(self._settings)
+        directory = MemberDirectory(
+            self._files,
+            credentials,
+            list_peers=lambda: self.hooks.list_peers() if self.hooks else (),
+            get_address=self._get_address,
+            get_join_address=lambda: self.join_address,
+        )
+        issuer = None
+        if enrollment.authority_key:
+            issuer = Issuer(self._files, credentials, directory, lifetime=self._lifetime, clock=self._clock)
+        return _Member(credentials, directory, issuer)
+
+    def _store_revocations(self, credentials: Credentials, revocations: RevocationList) -> None:
+        # Gossip may still hold the credentials of a network that the node has left.
+        if credentials is self.credentials:
+            self._files.update_enrollment(revocations=revocations.document)
+            self._has_new_revocations = True
+            self._wake.set()
+
+    def _get_address(self) -> str:
+        return self.hooks.advertised_address if self.hooks else ""
+
+    async def _notify(self) -> None:
+        self._has_new_revocations = False
+        if self.hooks:
+            await self.hooks.apply_membership()
+
+    async def _change_policy(self, changes: PolicyChanges) -> None:
+        self._files.update(policy_changes=changes.drop_redundant(self._settings))
+        if self._member:
+            self._member.credentials.access_lists = changes.resolve_lists(self._settings)
+        await self._notify()
+
+    async def _maintain(self) -> bool:
+        """Do what is due, and return whether nothing needs a retry."""
+        if self._member is None:
+            return await self._join_with_configured_token()
+        member = self._member
+        is_done = True
+        if self._clock() >= member.credentials.renews_at and not member.credentials.is_revoked(self.node_id):
+            try:
+                await self._renew(member)
+            except IarnetError as error:
+                self._record_failure("renewal", "The certificate could not be renewed.", error)
+                is_done = False
+        if self._listener is None and self._open_listener():
+            await self._notify()
+        if self._has_new_revocations:
+            await self._notify()
+        with suppress(StoreUnavailable):  # the next check tries again
+            self._files.update_enrollment(admin_addresses=member.directory.list_admin_addresses())
+        return is_done and "listener" not in self._failures
+
+    def _time_until_next_check(self) -> float:
+        if self._member is None or self._member.credentials.is_revoked(self.node_id):
+            return _CHECK_INTERVAL_S
+        remaining_s = (self._member.credentials.renews_at - self._clock()).total_seconds()
+        return min(max(remaining_s, _FIRST_RETRY_S), _CHECK_INTERVAL_S)
+
+    def _record_failure(self, kind: str, summary: str, error: IarnetError) -> None:
+        failure = type(error)(f"{summary} {error.message}".strip(), where=error.where, hint=error.hint)
+        previous, self._failures[kind] = self._failures.get(kind), failure
+        if previous is None or previous.code != failure.code:
+            log.warning(f"network {kind} failed", code=error.code, reason=error.message, hint=error.hint)
+
+    async def _join_with_configured_token(self) -> bool:
+        token = self._settings.join_token
+        if not token or self._is_token_rejected or _hash_token(token) in self._files.state.spent_tokens:
+            return True
+        try:
+            await self._register(token)
+        except (NodeUnreachable, ClockSkew, StoreUnavailable) as error:
+            self._record_failure("join", "Joining with network.join_token failed and is being retried.", error)
+            return False
+        except IarnetError as error:
+            self._record_failure("join", "Joining with network.join_token failed.", error)
+            self._is_token_rejected = True
+        return True
+
+    async def _register(self, text: str) -> None:
+        token = parse_token(text)
+        authority, response = await (await self._create_client()).register(token, self._name)
+        enrollment = Enrollment(
+            authority=authority,
+            certificate=response.certificate,
+            authority_key=response.authority_key,
+            revocations=response.revocations,
+            seed_addresses=tuple(filter_peer_addresses(response.seed_addresses)),
+            admin_addresses=response.admin_addresses | {token.issuer_id: token.address},
+        )
+        self._check_enrollment(enrollment, token.address)
+        self._files.update(enrollment=enrollment, spent_tokens=self._add_spent_token(text))
+        await self._become_member()
+        log.info("network joined", node_id=self.node_id, admin=bool(response.authority_key))
+
+    async def _create_client(self) -> "JoinClient":
+        # Imported in a thread and on demand: httpx is slow to import, and most starts need no certificate.
+        return (await asyncio.to_thread(_import_client))(self._files.key, self._clock)
+
+    def _check_enrollment(self, enrollment: Enrollment, address: str) -> None:
+        """Refuse to store what the node could not load at its next start."""
+        try:
+            Credentials(
+                self._files.key,
+                enrollment.certificate,
+                enrollment.authority,
+                self._clock,
+                revocations=enrollment.revocations,
+            )
+            if enrollment.authority_key:
+                certificates.load_authority(enrollment.authority_key, enrollment.authority)
+        except (Unauthorized, ValueError) as error:
+            hint = "Check `iarnet network status` on the admin node."
+            raise Conflict(f"The admin node sent unusable credentials: {error}", where=address, hint=hint) from error
+
+    def _add_spent_token(self, token: str) -> tuple[str, ...]:
+        return tuple({*self._files.state.spent_tokens, *([_hash_token(token)] if token else [])})
+
+    async def _become_member(self, listener: "JoinListener | None" = None) -> None:
+        self._member = self._load_member()
+        self._failures.clear()
+        self._open_listener(listener)
+        self._wake.set()
+        await self._notify()
+
+    async def _explain_missing_link(self) -> str:
+        hooks = self.hooks
+        if hooks is None or not self.seed_addresses:
+            return "The admin node knows no member that accepts connections."
+        results = await asyncio.gather(*map(hooks.probe_address, self.seed_addresses), return_exceptions=True)
+        reasons = [
+            f"{address}: {result or 'It accepts connections, but has not answered yet.'}"
+            for address, result in zip(self.seed_addresses, results, strict=True)
+        ]
+        return " ".join([*(error.message for error in hooks.list_problems()), *reasons])
+
+    async def _renew(self, member: _Member) -> None:
+        credentials = member.credentials
+        if member.issuer:
+            request = RenewRequest(time=self._clock(), certificate=credentials.certificate)
+            self._use_renewal(credentials, member.issuer.renew(request.sign(self._files.key, credentials.authority)))
+        else:
+            await self._renew_at_admin_node(member)
+        self._failures.pop("renewal", None)
+        self._wake.set()
+        await self._notify()
+        log.info("certificate renewed", expires_at=credentials.member.expires_at.isoformat())
+
+    async def _renew_at_admin_node(self, member: _Member) -> None:
+        credentials, client = member.credentials, await self._create_client()
+        errors: list[IarnetError] = []
+        for admin_id, address in member.directory.list_admin_addresses().items():
+            try:
+                response = await client.renew(
+                    admin_id, address, certificate=credentials.certificate, authority=credentials.authority
+                )
+                return self._use_renewal(credentials, response)
+            except IarnetError as error:
+                errors.append(error)
+        # A refusal says more than an admin node that is down.
+        errors.sort(key=lambda error: isinstance(error, NodeUnreachable))
+        hint = "Start an admin node, or leave and join again with a new token."
+        raise errors[0] if errors else NodeUnreachable("No admin node is known.", where="admin nodes", hint=hint)
+
+    def _use_renewal(self, credentials: Credentials, response: CertificateResponse) -> None:
+        credentials.read_own_certificate(response.certificate)
+        credentials.add_revocations(response.revocations)
+        enrollment = self._files.enrollment
+        seeds = filter_peer_addresses((*response.seed_addresses, *enrollment.seed_addresses), limit=16)
+        self._files.update_enrollment(
+            certificate=response.certificate,
+            seed_addresses=tuple(seeds),
+            admin_addresses=response.admin_addresses | enrollment.admin_addresses,
+        )
+        credentials.replace_certificate(response.certificate)
+        if self._listener:
+            self._listener.use_certificate(credentials.tls.certificate, self._files.key_file)
+
+    def _bind_listener(self) -> "JoinListener | None":
+        if self._settings.join_listen_addr == "none":
+            return None
+        from iarnet.network.membership.listener import JoinListener
+
+        host, port = parse_address(self._settings.join_listen_addr)
+        return JoinListener(SocketAddress(host or self._listen_host, port))
+
+    def _open_listener(self, listener: "JoinListener | None" = None) -> bool:
+        """Start the join listener of an admin node, and return whether it runs."""
+        member = self._require_member()
+        if member.issuer is None:
+            return False
+        try:
+            listener = listener or self._bind_listener()
+        except IarnetError as error:
+            self._record_failure("listener", "", error)
+            return False
+        if listener is None:
+            return False
+        listener.use_certificate(member.credentials.tls.certificate, self._files.key_file)
+        listener.start(member.issuer, lambda name: None)
+        self._listener = listener
+        self._failures.pop("listener", None)
+        log.info("join listener started", address=str(listener.address))
+        return True
+
+    async def _close_listener(self) -> None:
+        listener, self._listener = self._listener, None
+        if listener:
+            await listener.aclose()
+
+    def _require_no_member(self) -> None:
+        if self._member:
+            hint = "Run `iarnet network leave` first."
+            raise Conflict("This node is already a member of a network.", where=self.name, hint=hint)
+
+    def _require_member(self) -> _Member:
+        if self._member is None:
+            hint = "Create one with `iarnet network init`, or run `iarnet network join TOKEN`."
+            raise Conflict("This node is not a member of a network.", where=self.name, hint=hint)
+        return self._member
+
+    def _require_issuer(self) -> Issuer:
+        member = self._require_member()
+        if member.issuer is None:
+            admins = ", ".join(member.directory.list_running_admins()) or "none is known to be running"
+            hint = f"Run the command on an admin node ({admins})."
+            raise Forbidden("This node is not an admin node.", where=self.name, hint=hint)
+        return member.issuer
+
+    def _list_problems(self) -> list[IarnetError]:
+        problems = [*self._failures.values(), *(self.hooks.list_problems() if self.hooks else ())]
+        if self._member is None:
+            return problems
+        credentials = self._member.credentials
+        if credentials.is_revoked(self.node_id):
+            problems.append(Forbidden("This node's membership was revoked.", where=self.name, hint=REVOKED_HINT))
+        elif self._clock() > credentials.member.expires_at:
+            message = f"This node's certificate expired at {format_time(credentials.member.expires_at)}."
+            problems.append(Unauthorized(message, where="certificate", hint="Run `iarnet network renew`."))
+        if self.name != self._name:
+            message = f"The network knows this node as {self.name}, not as {self._name}."
+            hint = "To rename the node, leave and join again with a new token."
+            problems.append(InvalidConfig(message, where="node_name", hint=hint))
+        if self._is_token_for_another_network(credentials):
+            message = "network.join_token is ignored: it is not a token of the network that this node belongs to."
+            hint = "Remove the setting, or run `iarnet network leave` and `iarnet network join TOKEN`."
+            problems.append(InvalidConfig(message, where="network.join_token", hint=hint))
+        return problems
+
+    def _is_token_for_another_network(self, credentials: Credentials) -> bool:
+        text = self._settings.join_token
+        if not text or _hash_token(text) in self._files.state.spent_tokens:
+            return False
+        try:
+            return parse_token(text).authority_hash != certificates.hash_authority(credentials.authority)
+        except IarnetError:
+            return True
+
+
+def _hash_token(text: str) -> str:
+    return hashlib.sha256(text.strip().encode(errors="replace")).hexdigest()
+
+
+def _import_client() -> type["JoinClient"]:
+    from iarnet.network.membership.client import JoinClient
+
+    return JoinClient
