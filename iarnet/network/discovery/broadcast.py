@@ -20,7 +20,7 @@ import psutil
 from pydantic import BaseModel, Field, ValidationError
 
 from iarnet.config.discovery import BroadcastDiscoverySettings
-from iarnet.config.sections import is_loopback, parse_address
+from iarnet.config.sections import SocketAddress, is_loopback, parse_address
 from iarnet.errors import DiscoveryFailed
 from iarnet.models.network import NodeInfo, NodeLoad
 from iarnet.models.resources import MIB, Resources
@@ -60,9 +60,10 @@ class _Sighting:
 
 @dataclass(frozen=True)
 class BroadcastSource:
-    """Announces this node and listens for the others."""
+    """Announces this node and listens for the others. `listen` is `peer_listen_addr`, as it is configured."""
 
     settings: BroadcastDiscoverySettings
+    listen: SocketAddress | None
     describe_node: DescribeNode
     interval_s: float
     name: str = _KEY
@@ -72,7 +73,7 @@ class BroadcastSource:
         loop = asyncio.get_running_loop()
         try:
             with _open_socket(self.settings.port) as udp:
-                endpoint = _Endpoint(udp, self.settings.port)
+                endpoint = _Endpoint(udp, self.settings.port, self.listen)
                 while True:
                     endpoint.announce(await self.describe_node(), _list_subnets(self.settings.interfaces))
                     deadline = loop.time() + self.interval_s
@@ -90,8 +91,9 @@ class BroadcastSource:
 class _Endpoint:
     """The state of the protocol on one socket."""
 
-    def __init__(self, udp: socket.socket, port: int) -> None:
+    def __init__(self, udp: socket.socket, port: int, listen: SocketAddress | None) -> None:
         self._udp = udp
+        self._listen = listen
         self._port = port
         self._node = NodeInfo(id="", name="")
         self._subnets: list[ipaddress.IPv4Interface] = []
@@ -107,7 +109,7 @@ class _Endpoint:
         errors = []
         for subnet in subnets:
             target = (str(subnet.network.broadcast_address), self._port)
-            info = _format_node_info(node, subnet)
+            info = self._describe_node(subnet)
             try:
                 if subnet not in known:
                     self._send("Query", info, target)
@@ -173,7 +175,7 @@ class _Endpoint:
     def _reply(self, sender: tuple[str, int], subnet: ipaddress.IPv4Interface) -> None:
         if self._replies[sender[0]] >= MAX_REPLIES_PER_SENDER_PER_S or self._replies.total() >= MAX_REPLIES_PER_S:
             return
-        if info := _format_node_info(self._node, subnet):
+        if info := self._describe_node(subnet):
             self._replies[sender[0]] += 1
             with suppress(OSError):  # the sender chose the destination, such as port 0
                 self._send("Announce", info, sender)
@@ -192,6 +194,20 @@ class _Endpoint:
                 return False
         self._sightings[address] = _Sighting(known.sender, sighting.expires_at) if known else sighting
         return not known
+
+    def _describe_node(self, subnet: ipaddress.IPv4Interface) -> dict[str, Any] | None:
+        """Return this node's `node_info` for a subnet, or None if its peer port is unreachable from there."""
+        if not self._node.address or self._listen is None:
+            return None
+        advertised = parse_address(self._node.address)
+        if is_loopback(advertised.host):
+            return None
+        with suppress(ValueError):  # a name, or no host
+            bound = ipaddress.ip_address(self._listen.host)
+            if not bound.is_unspecified and bound != subnet.ip:
+                return None
+        # The advertised address may be that of a router, but neighbors connect directly.
+        return _format_node_info(self._node, SocketAddress(str(subnet.ip), self._listen.port or advertised.port))
 
     def _send(self, message_type: str, info: dict[str, Any] | None, target: tuple[str, int]) -> None:
         message = {"message_type": message_type, "node_info": info}
@@ -236,22 +252,12 @@ def _is_host_in(ip: ipaddress.IPv4Address, subnet: ipaddress.IPv4Interface) -> b
     return subnet.network.network_address < ip < subnet.network.broadcast_address
 
 
-def _format_node_info(node: NodeInfo, subnet: ipaddress.IPv4Interface) -> dict[str, Any] | None:
-    """Return the documented `NodeInfo` with this node's address on the subnet, or None if it is unreachable."""
-    if not node.address:
-        return None
-    host, port = parse_address(node.address)
-    if is_loopback(host):
-        return None
-    address = subnet.ip
-    with suppress(ValueError):
-        if ipaddress.IPv4Address(host) in subnet.network:
-            address = ipaddress.IPv4Address(host)
+def _format_node_info(node: NodeInfo, address: SocketAddress) -> dict[str, Any]:
     resources, load = (node.resources, node.load) if node.allow_remote_access else (Resources(), NodeLoad())
     return {
         "id": node.id,
-        "address": str(address),
-        "port": port,
+        "address": address.host,
+        "port": address.port,
         "mode": node.mode,
         "resources": {
             "cpu_cores": resources.cpu_millis // 1000,

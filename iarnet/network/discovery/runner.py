@@ -7,7 +7,6 @@ from contextlib import aclosing
 
 import structlog
 
-from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.sections import is_loopback, parse_address
 from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, InvalidConfig, InvalidInput
@@ -35,7 +34,7 @@ async def run_discovery(
     discovery = settings.discovery
     static = _list_static_sources(settings)
     if discovery.enabled:
-        sources, registrations = _create_dynamic_sources(discovery, describe_node)
+        sources, registrations = _create_dynamic_sources(settings, describe_node)
         async with asyncio.TaskGroup() as tasks:
             for source in (*static, *sources):
                 feed = _AddressFeed(source, on_addresses, discovery.interval_s)
@@ -64,28 +63,30 @@ def _list_static_sources(settings: Settings) -> list[StaticSource]:
 
 
 def _create_dynamic_sources(
-    settings: DiscoverySettings, describe_node: DescribeNode
+    settings: Settings, describe_node: DescribeNode
 ) -> tuple[list[DiscoverySource], list[Registration]]:
+    discovery = settings.discovery
     sources: list[DiscoverySource] = []
     registrations: list[Registration] = []
-    if "dns" in settings.method:
+    if "dns" in discovery.method:
         from iarnet.network.discovery.dns_records import DnsSource
 
-        sources += [DnsSource(name, settings.dns.servers, settings.interval_s) for name in settings.dns.names]
-    if "consul" in settings.method:
+        sources += [DnsSource(name, discovery.dns.servers, discovery.interval_s) for name in discovery.dns.names]
+    if "consul" in discovery.method:
         from iarnet.network.discovery.consul import ConsulRegistration, ConsulSource
 
-        sources.append(ConsulSource(settings.consul))
-        registrations.append(ConsulRegistration(settings.consul, settings.interval_s))
-    if "etcd" in settings.method:
+        sources.append(ConsulSource(discovery.consul))
+        registrations.append(ConsulRegistration(discovery.consul, discovery.interval_s))
+    if "etcd" in discovery.method:
         from iarnet.network.discovery.etcd import EtcdRegistration, EtcdSource
 
-        sources.append(EtcdSource(settings.etcd))
-        registrations.append(EtcdRegistration(settings.etcd, settings.interval_s))
-    if "broadcast" in settings.method:
+        sources.append(EtcdSource(discovery.etcd))
+        registrations.append(EtcdRegistration(discovery.etcd, discovery.interval_s))
+    if "broadcast" in discovery.method:
         from iarnet.network.discovery.broadcast import BroadcastSource
 
-        sources.append(BroadcastSource(settings.broadcast, describe_node, settings.interval_s))
+        listen = None if settings.peer_listen_addr == "none" else parse_address(settings.peer_listen_addr)
+        sources.append(BroadcastSource(discovery.broadcast, listen, describe_node, discovery.interval_s))
     return sources, registrations
 
 

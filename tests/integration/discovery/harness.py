@@ -81,10 +81,11 @@ class DiscoveringNode:
 
 @asynccontextmanager
 async def run_node(
-    name: str, address: str = "", *, initial_peers: Sequence[str] = (), **discovery: Any
+    name: str, address: str = "", *, initial_peers: Sequence[str] = (), listen: str = ":0", **discovery: Any
 ) -> AsyncIterator[DiscoveringNode]:
     """Run discovery with the given `discovery` section, and check that it runs until it is cancelled."""
-    values = {"data_dir": "/unused", "initial_peers": initial_peers, "discovery": {"interval_s": 0.3} | discovery}
+    values = {"data_dir": "/unused", "initial_peers": initial_peers, "peer_listen_addr": listen}
+    values |= {"discovery": {"interval_s": 0.3} | discovery}
     node = DiscoveringNode(NodeInfo(id=f"id-{name}", name=name, address=address))
     task = asyncio.create_task(run_discovery(Settings.model_validate(values), node.describe, node.record))
     try:

@@ -23,15 +23,16 @@ NODE = ("10.130.0.1", PORT)
 EVERYONE = ("10.130.0.255", PORT)
 QUERY = b'{"message_type": "Query"}'
 OTHER_NODE = """
-import asyncio, sys
+import asyncio, sys, structlog
 from iarnet.config.settings import Settings
 from iarnet.models.network import NodeInfo
 from iarnet.network.discovery import run_discovery
 
 async def describe():
-    return NodeInfo(id="other", name="other", address="other.test:2")
+    return NodeInfo(id="other", name="other", address="router.test:9999")
 
-settings = Settings(data_dir="/unused", discovery={"method": "broadcast", "interval_s": 3600})
+structlog.configure(logger_factory=structlog.PrintLoggerFactory(sys.stderr))
+settings = Settings(data_dir="/unused", peer_listen_addr=":2", discovery={"method": "broadcast", "interval_s": 3600})
 asyncio.run(asyncio.wait_for(run_discovery(settings, describe, lambda found: print("found", *found, flush=True)), 60))
 """
 
@@ -105,7 +106,7 @@ async def test_nodes_on_two_hosts_find_each_other_without_waiting_for_an_interva
             try:
                 await a.wait_for("10.130.0.2:2")
                 assert other.stdout
-                assert b"found 10.130.0.1:1\n" in [await other.stdout.readline() for _ in range(2)]
+                assert await other.stdout.readline() == b"found 10.130.0.1:1\n"
             finally:
                 other.kill()
                 await other.wait()
@@ -149,8 +150,9 @@ async def test_only_running_nodes_with_remote_access_are_discovered(internet: In
     with open_socket(neighbor, port=PORT) as udp:
         async with (
             run_node("a", "10.130.0.1:1", method="broadcast") as a,
-            run_node("b", "10.130.0.1:2", method="broadcast") as b,
+            run_node("b", "10.130.0.1:2", listen="10.130.0.1:2", method="broadcast") as b,
             run_node("loopback", "127.0.0.1:4", method="broadcast") as loopback,
+            run_node("other-subnet", "10.99.0.1:5", listen="10.99.0.1:5", method="broadcast"),
         ):
             async with run_node("c", "10.130.0.1:3", method="broadcast") as c:
                 await a.wait_for("10.130.0.1:2", "10.130.0.1:3")

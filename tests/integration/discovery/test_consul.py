@@ -57,6 +57,7 @@ async def test_nodes_register_follow_changes_and_deregister(consul: Path, tmp_pa
     assert list_events(logs, "warning") == []
 
 
+@pytest.mark.slow
 @isolated
 async def test_killed_node_fails_its_check_and_returns_after_a_restart(consul: Path, tmp_path: Path) -> None:
     info = NodeInfo(id="b", name="b", address=B)
@@ -109,7 +110,6 @@ async def test_invalid_instances_are_dropped_and_the_rest_is_capped(consul: Path
             assert max(map(len, a.reports)) == MAX_ADDRESSES
 
 
-@pytest.mark.slow
 @isolated
 async def test_acl_tokens_over_mutual_tls(consul: Path, tmp_path: Path, logs: Logs) -> None:
     tls = write_tls_files(tmp_path)

@@ -78,6 +78,7 @@ async def test_nodes_register_follow_changes_and_deregister(etcd: Path, tmp_path
     assert list_events(logs, "warning") == []
 
 
+@pytest.mark.slow
 @isolated
 async def test_lease_expires_unless_it_is_kept_alive(etcd: Path, tmp_path: Path) -> None:
     with create_etcd(etcd, tmp_path).run():
