@@ -33,6 +33,7 @@ from api.routes import (
     health,
     logs,
     metrics,
+    network,
     node,
     overrides,
     providers,
@@ -66,6 +67,7 @@ TAGS = [
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
+    {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
     {"name": "node", "description": "Node identity, health and metrics"},
     {"name": "compat", "description": "Unversioned compatibility API"},
 ]
@@ -99,6 +101,7 @@ ROUTERS = (
     *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     codec.router,
+    network.router,
     swagger_ui.router,
 )
 

@@ -14,7 +14,7 @@ IarnetError
 ├── NotFound 404
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
-│       ConfirmationRequired, ClockSkew, ProtocolMismatch
+│       ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -192,6 +192,10 @@ class ConfirmationRequired(Conflict):
 
 class ClockSkew(Conflict):
     """The clocks of two nodes differ too much."""
+
+
+class MembershipRevoked(Conflict):
+    """An admin node has revoked the node's membership in the network."""
 
 
 class ProtocolMismatch(Conflict):

@@ -21,6 +21,7 @@ from iarnet.cli.commands import (
     events,
     exec,
     logs,
+    network,
     node,
     providers,
     reconcile,
@@ -49,6 +50,7 @@ HELP_SECTIONS = {
         "api",
         "worker",
         "providers",
+        "network",
         "reconcile",
         "temporal",
         "doctor",
@@ -235,6 +237,12 @@ def _build_app() -> typer.Typer:
     tools = typer.Typer(help="Use Temporal's own tools with this node.", no_args_is_help=True, rich_markup_mode=None)
     tools.command("setup", cls=PlainHelpCommand, epilog=_EPILOG)(temporal.set_up_temporal)
     root.add_typer(tools, name="temporal")
+    members = typer.Typer(
+        help="Create, join and manage a network of nodes.", no_args_is_help=True, rich_markup_mode=None
+    )
+    for name, command in network.COMMANDS.items():
+        members.command(name, cls=PlainHelpCommand, epilog=_EPILOG)(command)
+    root.add_typer(members, name="network")
     return root
 
 

@@ -15,6 +15,9 @@ Action = Literal[
     "app.read",
     "docs.read",
     "logs.read",
+    "network.invite",
+    "network.manage",
+    "network.read",
     "node.read",
     "payload.decode",
     "payload.encode",
@@ -30,6 +33,8 @@ Action = Literal[
     "volume.read",
 ]
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
+
+`network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
 
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """

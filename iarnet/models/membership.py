@@ -13,6 +13,8 @@ NodeReference = Annotated[
 
 AccessListName = Literal["allow", "deny"]
 
+_EXAMPLE_ID = "3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d"
+
 
 class MembershipProblem(Value):
     """Something that needs an operator. The fields are those of an error."""
@@ -36,7 +38,7 @@ class MembershipStatus(Value):
         revocation_version: Version of the revocation list. It grows with each revoked node.
     """
 
-    node_id: str
+    node_id: str = Field(examples=[_EXAMPLE_ID])
     name: str
     role: Literal["none", "member", "admin"]
     network_id: str = ""
@@ -74,7 +76,7 @@ class CreatedJoinToken(JoinTokenInfo):
 class RevokedNode(Value):
     """The result of a revocation. `name` is empty if the node is unknown; `warnings` state what was not achieved."""
 
-    id: str
+    id: str = Field(examples=[_EXAMPLE_ID])
     name: str
     revocation_version: int
     warnings: tuple[str, ...] = ()

@@ -78,6 +78,11 @@ class Credentials:
         return self._own.renews_at
 
     @property
+    def is_renewal_due(self) -> bool:
+        """Whether half of the certificate's lifetime has passed, or the clock was set back to before its start."""
+        return not self._own.not_before <= self._clock() < self._own.renews_at
+
+    @property
     def tls(self) -> TlsIdentity:
         """This node's current TLS identity."""
         return self._tls

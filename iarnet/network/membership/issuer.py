@@ -9,9 +9,15 @@ import uuid
 from collections.abc import Callable
 from datetime import datetime, timedelta
 
-import structlog
-
-from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, InvalidJoinToken, NotFound, Unauthorized
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    InvalidInput,
+    InvalidJoinToken,
+    MembershipRevoked,
+    NotFound,
+    Unauthorized,
+)
 from iarnet.models.membership import CreatedJoinToken, JoinTokenInfo, RevokedNode
 from iarnet.network.membership import certificates
 from iarnet.network.membership.credentials import REVOKED_HINT, Credentials, format_time
@@ -30,11 +36,12 @@ MAX_TOKENS = 1000
 # An expired token stays on record, so that its error is precise and an interrupted registration can be repeated.
 _TOKEN_RETENTION = timedelta(days=7)
 _NEW_TOKEN_HINT = "Create another one with `iarnet network token` on an admin node."
-log = structlog.get_logger()
 
 
 class Issuer:
-    """The CA on an admin node. `lifetime` applies to the certificates that it issues.
+    """The CA on an admin node.
+
+    `lifetime` applies to the certificates that it issues. `on_registered` gets a sentence about each new member.
 
     Raises:
         ValueError: The enrollment holds no key, or not the CA's.
@@ -48,12 +55,14 @@ class Issuer:
         *,
         lifetime: timedelta,
         clock: Callable[[], datetime],
+        on_registered: Callable[[str], None],
     ) -> None:
         self._files = files
         self._credentials = credentials
         self._directory = directory
         self._lifetime = lifetime
         self._clock = clock
+        self._on_registered = on_registered
         self._authority = certificates.load_authority(files.enrollment.authority_key, credentials.authority)
 
     def create_token(self, address: str, *, ttl: timedelta, uses: int, admin: bool) -> CreatedJoinToken:
@@ -62,10 +71,10 @@ class Issuer:
         Raises:
             Conflict: Too many tokens are on record.
         """
-        self._require_not_revoked(self._credentials.member.id, self._credentials.member.name)
+        self._require_trusted_issuer()
         tokens = self._list_retained_tokens()
         if len(tokens) >= MAX_TOKENS:
-            hint = "Delete some with `iarnet network token rm`, and invite many nodes with one token and --uses."
+            hint = "Delete some with `iarnet network token --delete ID`. With --uses, one token admits many nodes."
             raise Conflict(f"This node already has {MAX_TOKENS} join tokens.", where="join tokens", hint=hint)
         secret = secrets.token_bytes(SECRET_BYTES)
         token_id = derive_token_id(secret)
@@ -84,7 +93,7 @@ class Issuer:
         """Invalidate a token. Nodes that joined with it stay members. Raises `NotFound`."""
         tokens = self._list_retained_tokens()
         if tokens.pop(token_id, None) is None:
-            hint = "List the IDs with `iarnet network token ls` on the node that issued the token."
+            hint = "List the IDs with `iarnet network token --list` on the node that issued the token."
             raise NotFound("This node has no join token with that ID.", where="token ID", hint=hint)
         self._files.update_enrollment(tokens=tokens)
 
@@ -100,7 +109,7 @@ class Issuer:
         Raises:
             InvalidJoinToken: The token is unknown, expired or used up.
             Unauthorized: The signature is wrong.
-            Forbidden: The key was revoked.
+            MembershipRevoked: The key was revoked.
             AlreadyExists: Another node has the name.
             ClockSkew: The clocks differ too much.
         """
@@ -108,15 +117,18 @@ class Issuer:
         public_key = self._verify_key(request)
         node_id, token_id = certificates.derive_node_id(public_key), derive_token_id(request.secret)
         record = self._find_usable_token(request, node_id)
-        self._require_not_revoked(self._credentials.member.id, self._credentials.member.name)
+        self._require_trusted_issuer()
         self._require_not_revoked(node_id, request.name)
         self._require_free_name(request.name, node_id)
         enrollment, registered = self._files.enrollment, {node_id: request.name}
+        is_new = node_id not in record.redeemed_by
         record = record.model_copy(update={"redeemed_by": record.redeemed_by | registered})
         self._files.update_enrollment(
             tokens=enrollment.tokens | {token_id: record}, registered_names=enrollment.registered_names | registered
         )
-        log.info("node registered", peer=request.name, peer_id=node_id, admin=record.admin, token_id=token_id)
+        if is_new:
+            role = "an admin node" if record.admin else "a member"
+            self._on_registered(f"Registered {request.name} ({node_id}) as {role} with join token {token_id}.")
         response = self._issue(public_key, request.name, admin=record.admin)
         return response.model_copy(update={"authority_key": enrollment.authority_key}) if record.admin else response
 
@@ -125,7 +137,7 @@ class Issuer:
 
         Raises:
             Unauthorized: The certificate is foreign, or the caller does not hold its key.
-            Forbidden: The node was revoked.
+            MembershipRevoked: The node was revoked.
             ClockSkew: The clocks differ too much.
         """
         check_clocks(admin_time=self._clock(), node_time=request.time)
@@ -133,7 +145,7 @@ class Issuer:
         member = self._credentials.verify(
             request.certificate, request.encode_signed_data(authority), request.signature
         )
-        self._require_not_revoked(self._credentials.member.id, self._credentials.member.name)
+        self._require_trusted_issuer()
         self._require_not_revoked(member.id, member.name)
         return self._issue(certificates.read_public_key(request.certificate), member.name, admin=member.admin)
 
@@ -144,7 +156,7 @@ class Issuer:
             NotFound: No member has the name.
             Conflict: The name is ambiguous, the node is this one, or the revocation list is full.
         """
-        self._require_not_revoked(self._credentials.member.id, self._credentials.member.name)
+        self._require_trusted_issuer()
         node_id = self._resolve_node(node)
         if node_id == self._credentials.member.id:
             hint = "Run `iarnet network leave`, or revoke this node on another admin node."
@@ -208,9 +220,14 @@ class Issuer:
             return record
         raise InvalidJoinToken(f"The join token {problem}.", where=f"join token {token_id}", hint=_NEW_TOKEN_HINT)
 
+    def _require_trusted_issuer(self) -> None:
+        own = self._credentials.member
+        if self._credentials.is_revoked(own.id):
+            raise Conflict(f"The admin node {own.name} was revoked.", where=own.name, hint="Use another admin node.")
+
     def _require_not_revoked(self, node_id: str, name: str) -> None:
         if self._credentials.is_revoked(node_id):
-            raise Forbidden(f"The membership of node {name} was revoked.", where=name, hint=REVOKED_HINT)
+            raise MembershipRevoked(f"The membership of node {name} was revoked.", where=name, hint=REVOKED_HINT)
 
     def _require_free_name(self, name: str, node_id: str) -> None:
         if holders := [other for other in self._directory.find_ids(name) if other != node_id]:

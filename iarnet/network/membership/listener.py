@@ -10,7 +10,6 @@ import socket
 import ssl
 import tempfile
 from collections import Counter
-from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -81,10 +80,9 @@ class JoinListener:
             context.load_cert_chain(file.name, key_file)
         self._context = context
 
-    def start(self, issuer: Issuer, on_registered: Callable[[str], None]) -> None:
-        """Serve in the background, after `use_certificate`. `on_registered` gets each registered node's name."""
+    def start(self, issuer: Issuer) -> None:
+        """Serve in the background, after `use_certificate`."""
         self._issuer = issuer
-        self._on_registered = on_registered
         self._accepting = asyncio.create_task(self._accept_connections())
 
     async def aclose(self) -> None:
@@ -157,10 +155,7 @@ class JoinListener:
             case "GET", protocol.AUTHORITY_PATH:
                 return self._issuer.describe_authority()
             case "POST", protocol.REGISTER_PATH:
-                request = _parse_body(protocol.RegisterRequest, body)
-                response = self._issuer.register(request)
-                self._on_registered(request.name)
-                return response
+                return self._issuer.register(_parse_body(protocol.RegisterRequest, body))
             case "POST", protocol.RENEW_PATH:
                 return self._issuer.renew(_parse_body(protocol.RenewRequest, body))
         raise NotFound("This port only registers nodes and renews certificates.", where="path", hint=_REQUEST_HINT)

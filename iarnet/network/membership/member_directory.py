@@ -58,6 +58,10 @@ class MemberDirectory:
         members = self._list_members()
         return sorted(peer.info.name for peer in members if peer.is_connected and peer.info.id != excluding)
 
+    def list_peer_problems(self) -> dict[str, str]:
+        """Return the conflicts and refusals that gossip reports, by the name of the member."""
+        return {peer.info.name: peer.problem for peer in self._list_members() if peer.problem}
+
     def list_seed_addresses(self, *, excluding: str) -> tuple[str, ...]:
         """Return a few peer addresses at which a new member can enter, starting with this node's."""
         others = (peer.info.address for peer in self._list_members() if peer.info.id != excluding)

@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
@@ -17,14 +19,15 @@ from iarnet.errors import (
     ClockSkew,
     ConfirmationRequired,
     Conflict,
-    Forbidden,
     IarnetError,
     InvalidConfig,
+    MembershipRevoked,
     NodeUnreachable,
     NotFound,
     StoreUnavailable,
     Unauthorized,
 )
+from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.membership import (
     AccessListName,
     CreatedJoinToken,
@@ -54,6 +57,7 @@ if TYPE_CHECKING:
 _CHECK_INTERVAL_S = 30.0
 _FIRST_RETRY_S = 0.5
 _CONNECTION_POLL_S = 0.05
+_MAX_PEER_PROBLEMS = 10
 log = structlog.get_logger()
 
 
@@ -102,6 +106,7 @@ class Membership:
         directory: Where the key and the membership are stored.
         name: The name that the node asks for when it becomes a member.
         listen_host: The join listener's host if `settings.join_listen_addr` has none.
+        on_event: Receives the kind, message and actor of each membership event.
 
     Raises:
         InvalidConfig: The stored key or membership is damaged, or they do not belong together.
@@ -115,12 +120,14 @@ class Membership:
         name: str,
         listen_host: str,
         clock: Callable[[], datetime],
+        on_event: Callable[[str, str, str], None],
     ) -> None:
         self.hooks: NetworkHooks | None = None
         self._settings = settings
         self._name = name
         self._listen_host = listen_host
         self._clock = clock
+        self._on_event = on_event
         self._lifetime = timedelta(seconds=settings.certificate_lifetime_s)
         self._files = MembershipFiles(directory)
         self._files.update(policy_changes=self._files.state.policy_changes.drop_redundant(settings))
@@ -157,7 +164,8 @@ class Membership:
         if self._listener is None:
             return ""
         bound, configured = self._listener.address, self._settings.join_advertise_addr
-        if not configured and self._settings.advertise_addr not in ("", "none"):
+        if not configured and self._settings.advertise_addr:
+            # Only the host carries over; `none` does too.
             configured = str(parse_advertised_address(self._settings.advertise_addr)).rpartition(":")[0]
         return resolve_advertised_address(configured, bound)
 
@@ -204,8 +212,13 @@ class Membership:
         try:
             while True:
                 self._wake.clear()
-                async with self._lock:
-                    is_done = await self._maintain()
+                try:
+                    async with self._lock:
+                        is_done = await self._maintain()
+                except Exception:
+                    # Without this loop, the certificate would expire unnoticed.
+                    log.exception("membership maintenance failed")
+                    is_done = False
                 pause_s = self._time_until_next_check() if is_done else retry_s
                 retry_s = _FIRST_RETRY_S if is_done else min(2 * retry_s, _CHECK_INTERVAL_S)
                 with suppress(TimeoutError):
@@ -214,7 +227,7 @@ class Membership:
         finally:
             await self._close_listener()
 
-    async def create_network(self) -> None:
+    async def create_network(self, *, actor: str = SYSTEM_ACTOR) -> None:
         """Create a network with this node as its first admin node.
 
         Raises:
@@ -240,9 +253,9 @@ class Membership:
                     await listener.aclose()
                 raise
             await self._become_member(listener)
-        log.info("network created", node_id=self.node_id)
+        self._record_event("network_created", "Created a network.", actor)
 
-    async def join(self, token: str, *, timeout_s: float) -> None:
+    async def join(self, token: str, *, timeout_s: float, actor: str = SYSTEM_ACTOR) -> None:
         """Redeem a token, then wait up to `timeout_s` seconds for a link to a member.
 
         Raises:
@@ -252,7 +265,7 @@ class Membership:
         """
         async with self._lock:
             self._require_no_member()
-            await self._register(token)
+            await self._register(token, actor)
             member = self._require_member()
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
@@ -268,7 +281,7 @@ class Membership:
                 "status`. Other nodes dial a member at its network.advertise_addr.",
             )
 
-    async def leave(self, *, force: bool) -> None:
+    async def leave(self, *, force: bool, actor: str = SYSTEM_ACTOR) -> None:
         """Leave the network and delete the certificate and the CA's key. The node keeps its key and ID.
 
         Raises:
@@ -292,9 +305,9 @@ class Membership:
             self._failures.clear()
             await self._close_listener()
             await self._notify()
-        log.info("network left")
+        self._record_event("network_left", "Left the network.", actor)
 
-    async def renew(self) -> None:
+    async def renew(self, *, actor: str = SYSTEM_ACTOR) -> None:
         """Get a new certificate now, from this node's own CA key or from any admin node.
 
         Raises:
@@ -302,14 +315,14 @@ class Membership:
             IarnetError: No admin node issued a certificate. The old one stays in use.
         """
         async with self._lock:
-            await self._renew(self._require_member())
+            await self._renew(self._require_member(), actor)
+        self._wake.set()
 
-    def create_token(self, *, ttl: timedelta, uses: int, admin: bool) -> CreatedJoinToken:
+    def create_token(self, *, ttl: timedelta, uses: int, admin: bool, actor: str = SYSTEM_ACTOR) -> CreatedJoinToken:
         """Create a join token that is redeemed at this node.
 
         Raises:
-            Conflict: The node is not a member, or other nodes cannot reach its join listener.
-            Forbidden: The node is not an admin node.
+            Conflict: The node is not an admin node, or has no join address.
         """
         issuer = self._require_issuer()
         if not self.join_address:
@@ -318,25 +331,34 @@ class Membership:
                 where="network.join_listen_addr",
                 hint="Set network.join_listen_addr and network.join_advertise_addr, or use another admin node.",
             )
-        return issuer.create_token(str(parse_peer_address(self.join_address)), ttl=ttl, uses=uses, admin=admin)
+        created = issuer.create_token(str(parse_peer_address(self.join_address)), ttl=ttl, uses=uses, admin=admin)
+        message = f"Created {'admin ' if admin else ''}join token {created.id} for {uses} node(s)."
+        self._record_event("join_token_created", message, actor)
+        return created
 
     def list_tokens(self) -> list[JoinTokenInfo]:
-        """Return the tokens that this admin node issued. Raises `Conflict` or `Forbidden` on other nodes."""
+        """Return the tokens that this admin node issued. Raises `Conflict` on other nodes."""
         return self._require_issuer().list_tokens()
 
-    def delete_token(self, token_id: str) -> None:
+    def delete_token(self, token_id: str, *, actor: str = SYSTEM_ACTOR) -> None:
         """Invalidate a token. Raises `NotFound`, or like `list_tokens`."""
         self._require_issuer().delete_token(token_id)
+        self._record_event("join_token_deleted", f"Deleted join token {token_id}.", actor)
 
-    async def revoke(self, node: str) -> RevokedNode:
+    async def revoke(self, node: str, *, actor: str = SYSTEM_ACTOR) -> RevokedNode:
         """Revoke a member by name or ID. Raises like `Issuer.revoke` and `list_tokens`."""
         revoked = self._require_issuer().revoke(node)
         await self._notify()
-        log.info("node revoked", peer=revoked.name, peer_id=revoked.id)
+        self._record_event("node_revoked", f"Revoked {revoked.name or 'a node'} ({revoked.id}).", actor)
         return revoked
 
     async def change_list(
-        self, list_name: AccessListName, *, add: Sequence[str] = (), remove: Sequence[str] = ()
+        self,
+        list_name: AccessListName,
+        *,
+        add: Sequence[str] = (),
+        remove: Sequence[str] = (),
+        actor: str = SYSTEM_ACTOR,
     ) -> None:
         """Change the allow list or the deny list, and close the links that it excludes.
 
@@ -350,11 +372,20 @@ class Membership:
             raise NotFound(f"{missing[0]} is not on the {list_name} list.", where=missing[0], hint=hint)
         changes = changes.set_entries(list_name, remove, is_listed=False)
         await self._change_policy(changes.set_entries(list_name, add, is_listed=True))
+        for nodes, verb in ((remove, "Removed {} from"), (add, "Added {} to")):
+            if nodes:
+                message = f"{verb.format(', '.join(nodes))} the {list_name} list."
+                self._record_event("access_list_changed", message, actor)
 
-    async def set_remote_access(self, is_allowed: bool) -> None:
+    async def set_remote_access(self, is_allowed: bool, *, actor: str = SYSTEM_ACTOR) -> None:
         """Switch remote access on or off."""
         changes = self._files.state.policy_changes
         await self._change_policy(changes.model_copy(update={"allow_remote_access": is_allowed}))
+        self._record_event("remote_access_changed", f"Turned remote access {'on' if is_allowed else 'off'}.", actor)
+
+    def _record_event(self, kind: str, message: str, actor: str = SYSTEM_ACTOR) -> None:
+        log.info(kind.replace("_", " "), detail=message, actor=actor)
+        self._on_event(kind, message, actor)
 
     def _load_member(self) -> _Member:
         enrollment = self._files.enrollment
@@ -376,7 +407,14 @@ class Membership:
         )
         issuer = None
         if enrollment.authority_key:
-            issuer = Issuer(self._files, credentials, directory, lifetime=self._lifetime, clock=self._clock)
+            issuer = Issuer(
+                self._files,
+                credentials,
+                directory,
+                lifetime=self._lifetime,
+                clock=self._clock,
+                on_registered=partial(self._record_event, "node_registered"),
+            )
         return _Member(credentials, directory, issuer)
 
     def _store_revocations(self, credentials: Credentials, revocations: RevocationList) -> None:
@@ -406,9 +444,9 @@ class Membership:
             return await self._join_with_configured_token()
         member = self._member
         is_done = True
-        if self._clock() >= member.credentials.renews_at and not member.credentials.is_revoked(self.node_id):
+        if member.credentials.is_renewal_due and not member.credentials.is_revoked(self.node_id):
             try:
-                await self._renew(member)
+                await self._renew(member, SYSTEM_ACTOR)
             except IarnetError as error:
                 self._record_failure("renewal", "The certificate could not be renewed.", error)
                 is_done = False
@@ -437,7 +475,7 @@ class Membership:
         if not token or self._is_token_rejected or _hash_token(token) in self._files.state.spent_tokens:
             return True
         try:
-            await self._register(token)
+            await self._register(token, SYSTEM_ACTOR)
         except (NodeUnreachable, ClockSkew, StoreUnavailable) as error:
             self._record_failure("join", "Joining with network.join_token failed and is being retried.", error)
             return False
@@ -446,7 +484,7 @@ class Membership:
             self._is_token_rejected = True
         return True
 
-    async def _register(self, text: str) -> None:
+    async def _register(self, text: str, actor: str) -> None:
         token = parse_token(text)
         authority, response = await (await self._create_client()).register(token, self._name)
         enrollment = Enrollment(
@@ -460,7 +498,8 @@ class Membership:
         self._check_enrollment(enrollment, token.address)
         self._files.update(enrollment=enrollment, spent_tokens=self._add_spent_token(text))
         await self._become_member()
-        log.info("network joined", node_id=self.node_id, admin=bool(response.authority_key))
+        role = "an admin node" if response.authority_key else "a member"
+        self._record_event("network_joined", f"Joined a network as {role}, at {token.address}.", actor)
 
     async def _create_client(self) -> "JoinClient":
         # Imported in a thread and on demand: httpx is slow to import, and most starts need no certificate.
@@ -503,7 +542,7 @@ class Membership:
         ]
         return " ".join([*(error.message for error in hooks.list_problems()), *reasons])
 
-    async def _renew(self, member: _Member) -> None:
+    async def _renew(self, member: _Member, actor: str) -> None:
         credentials = member.credentials
         if member.issuer:
             request = RenewRequest(time=self._clock(), certificate=credentials.certificate)
@@ -511,9 +550,9 @@ class Membership:
         else:
             await self._renew_at_admin_node(member)
         self._failures.pop("renewal", None)
-        self._wake.set()
         await self._notify()
-        log.info("certificate renewed", expires_at=credentials.member.expires_at.isoformat())
+        expiry = format_time(credentials.member.expires_at)
+        self._record_event("network_certificate_renewed", f"Renewed the certificate until {expiry}.", actor)
 
     async def _renew_at_admin_node(self, member: _Member) -> None:
         credentials, client = member.credentials, await self._create_client()
@@ -566,7 +605,7 @@ class Membership:
         if listener is None:
             return False
         listener.use_certificate(member.credentials.tls.certificate, self._files.key_file)
-        listener.start(member.issuer, lambda name: None)
+        listener.start(member.issuer)
         self._listener = listener
         self._failures.pop("listener", None)
         log.info("join listener started", address=str(listener.address))
@@ -593,7 +632,7 @@ class Membership:
         if member.issuer is None:
             admins = ", ".join(member.directory.list_running_admins()) or "none is known to be running"
             hint = f"Run the command on an admin node ({admins})."
-            raise Forbidden("This node is not an admin node.", where=self.name, hint=hint)
+            raise Conflict("This node is not an admin node.", where=self.name, hint=hint)
         return member.issuer
 
     def _list_problems(self) -> list[IarnetError]:
@@ -602,10 +641,14 @@ class Membership:
             return problems
         credentials = self._member.credentials
         if credentials.is_revoked(self.node_id):
-            problems.append(Forbidden("This node's membership was revoked.", where=self.name, hint=REVOKED_HINT))
+            problems.append(
+                MembershipRevoked("This node's membership was revoked.", where=self.name, hint=REVOKED_HINT)
+            )
         elif self._clock() > credentials.member.expires_at:
             message = f"This node's certificate expired at {format_time(credentials.member.expires_at)}."
             problems.append(Unauthorized(message, where="certificate", hint="Run `iarnet network renew`."))
+        for name, problem in islice(self._member.directory.list_peer_problems().items(), _MAX_PEER_PROBLEMS):
+            problems.append(Conflict(f"{name}: {problem}", where=name, hint="See `iarnet peers`."))
         if self.name != self._name:
             message = f"The network knows this node as {self.name}, not as {self._name}."
             hint = "To rename the node, leave and join again with a new token."

@@ -1,0 +1,233 @@
+"""Routes that manage this node's membership in a network. Other nodes use the join listener instead."""
+
+from datetime import timedelta
+from typing import Annotated
+
+from fastapi import APIRouter, Depends
+from pydantic import Field
+
+from api.deps import ContextDep
+from api.errors import error_responses
+from api.permissions import PrincipalDep, require
+from iarnet.errors import Conflict, NodeUnreachable, NotFound, StoreUnavailable
+from iarnet.models.base import STRICT_NUMBER, StrictBoolean, Value
+from iarnet.models.membership import (
+    AccessListName,
+    CreatedJoinToken,
+    JoinTokenInfo,
+    MembershipStatus,
+    NodeReference,
+    RevokedNode,
+)
+from iarnet.network.membership.service import Membership
+
+router = APIRouter(prefix="/api/v1/network", tags=["network"])
+_MANAGE = [require("network.manage", "node")]
+_INVITE = [require("network.invite", "node")]
+_READ = [require("network.read", "node")]
+_NodeList = Annotated[list[NodeReference], Field(max_length=1000)]
+
+
+class JoinBody(Value):
+    """A join token, and the seconds to wait for a connection to a member."""
+
+    token: str = Field(repr=False, examples=["iarnet1.3q2-7w"])
+    timeout_s: Annotated[float, Field(gt=0, le=300), STRICT_NUMBER] = 15
+
+
+class LeaveBody(Value):
+    """`force` confirms leaving although no other admin node is running."""
+
+    force: StrictBoolean = Field(default=False, examples=[False])
+
+
+class JoinTokenBody(Value):
+    """How long a token is valid, for how many nodes, and whether they receive the key of the network's CA."""
+
+    ttl_s: Annotated[int, Field(ge=1, le=365 * 86400, examples=[3600]), STRICT_NUMBER] = 3600
+    uses: Annotated[int, Field(ge=1, le=10_000), STRICT_NUMBER] = 1
+    admin: StrictBoolean = False
+
+
+class JoinTokenList(Value):
+    """The join tokens that this node issued, until a week after their expiry."""
+
+    tokens: list[JoinTokenInfo]
+
+
+class RevocationBody(Value):
+    """The name or ID of the node to revoke."""
+
+    node: NodeReference
+
+
+class AccessListBody(Value):
+    """Names or IDs to add to a list and to remove from it."""
+
+    add: _NodeList = []
+    remove: _NodeList = []
+
+
+class RemoteAccessBody(Value):
+    """Whether other nodes may use this node's providers."""
+
+    allow_remote_access: StrictBoolean = Field(examples=[True])
+
+
+async def get_membership(context: ContextDep) -> Membership:
+    """Return the node's membership. Raises `Conflict` in a process that runs no network."""
+    if context.membership is None:
+        raise Conflict(
+            "This process serves only the API and cannot be part of a network.",
+            where="iarnet api",
+            hint="Send the request to a node that was started with `iarnet up`.",
+        )
+    return context.membership
+
+
+MembershipDep = Annotated[Membership, Depends(get_membership)]
+
+
+@router.get(
+    "",
+    operation_id="getNetwork",
+    summary="Get the membership",
+    responses=error_responses(Conflict),
+    dependencies=_READ,
+)
+async def get_network(membership: MembershipDep) -> MembershipStatus:
+    """Return this node's ID, role, certificate, addresses, access lists and problems."""
+    return membership.describe()
+
+
+@router.post(
+    "/init",
+    operation_id="createNetwork",
+    summary="Create a network",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def create_network(membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
+    """Create a certificate authority, and make this node the network's first admin node."""
+    await membership.create_network(actor=principal.name)
+    return membership.describe()
+
+
+@router.post(
+    "/join",
+    operation_id="joinNetwork",
+    summary="Join a network",
+    responses=error_responses(Conflict, NodeUnreachable),
+    dependencies=_MANAGE,
+)
+async def join_network(body: JoinBody, membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
+    """Redeem a token and wait for a connection. If only the connection fails, the node stays a member."""
+    await membership.join(body.token, timeout_s=body.timeout_s, actor=principal.name)
+    return membership.describe()
+
+
+@router.post(
+    "/leave",
+    operation_id="leaveNetwork",
+    summary="Leave the network",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def leave_network(body: LeaveBody, membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
+    """Tell the other members, and delete the certificate and the CA's key. The node keeps its ID."""
+    await membership.leave(force=body.force, actor=principal.name)
+    return membership.describe()
+
+
+@router.post(
+    "/renew",
+    operation_id="renewNodeCertificate",
+    summary="Renew this node's certificate",
+    responses=error_responses(Conflict, NodeUnreachable),
+    dependencies=_MANAGE,
+)
+async def renew_certificate(membership: MembershipDep, principal: PrincipalDep) -> MembershipStatus:
+    """Get a new certificate from an admin node now. Nodes also do this by themselves."""
+    await membership.renew(actor=principal.name)
+    return membership.describe()
+
+
+@router.post(
+    "/tokens",
+    operation_id="createJoinToken",
+    summary="Create a join token",
+    status_code=201,
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_INVITE,
+)
+async def create_token(body: JoinTokenBody, membership: MembershipDep, principal: PrincipalDep) -> CreatedJoinToken:
+    """Create a token that is redeemed at this admin node. Only its hash is stored."""
+    ttl = timedelta(seconds=body.ttl_s)
+    return membership.create_token(ttl=ttl, uses=body.uses, admin=body.admin, actor=principal.name)
+
+
+@router.get(
+    "/tokens",
+    operation_id="listJoinTokens",
+    summary="List join tokens",
+    responses=error_responses(Conflict),
+    dependencies=_READ,
+)
+async def list_tokens(membership: MembershipDep) -> JoinTokenList:
+    """Return the tokens that this admin node issued, without their secrets."""
+    return JoinTokenList(tokens=membership.list_tokens())
+
+
+@router.delete(
+    "/tokens/{token_id}",
+    operation_id="deleteJoinToken",
+    summary="Delete a join token",
+    status_code=204,
+    responses=error_responses(NotFound, Conflict, StoreUnavailable),
+    dependencies=_INVITE,
+)
+async def delete_token(token_id: str, membership: MembershipDep, principal: PrincipalDep) -> None:
+    """Invalidate a token. Nodes that joined with it stay members."""
+    membership.delete_token(token_id, actor=principal.name)
+
+
+@router.post(
+    "/revocations",
+    operation_id="revokeNode",
+    summary="Revoke a node",
+    responses=error_responses(NotFound, Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def revoke_node(body: RevocationBody, membership: MembershipDep, principal: PrincipalDep) -> RevokedNode:
+    """Exclude a node's key from the network permanently. Every member closes its connections to it."""
+    return await membership.revoke(body.node, actor=principal.name)
+
+
+@router.patch(
+    "/access-lists/{list_name}",
+    operation_id="changeAccessList",
+    summary="Change the allow list or the deny list",
+    responses=error_responses(NotFound, Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def change_access_list(
+    list_name: AccessListName, body: AccessListBody, membership: MembershipDep, principal: PrincipalDep
+) -> MembershipStatus:
+    """Change which members this node connects with. The change persists and overrides the settings."""
+    await membership.change_list(list_name, add=body.add, remove=body.remove, actor=principal.name)
+    return membership.describe()
+
+
+@router.put(
+    "/remote-access",
+    operation_id="setRemoteAccess",
+    summary="Turn remote access on or off",
+    responses=error_responses(Conflict, StoreUnavailable),
+    dependencies=_MANAGE,
+)
+async def set_remote_access(
+    body: RemoteAccessBody, membership: MembershipDep, principal: PrincipalDep
+) -> MembershipStatus:
+    """Offer this node's providers to other nodes, or withdraw them. The change persists and overrides the setting."""
+    await membership.set_remote_access(body.allow_remote_access, actor=principal.name)
+    return membership.describe()

@@ -1,0 +1,282 @@
+"""The `network` commands: membership, join tokens, revocation and access lists."""
+
+import re
+from collections.abc import Callable
+from datetime import UTC, datetime
+from enum import Enum
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.arguments import YesOption, confirm_action
+from iarnet.cli.commands.secrets import read_secret_value
+from iarnet.cli.output import colorize_status
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import Conflict, InvalidInput
+
+# The node may be trying each of its admin nodes in turn.
+_RENEWAL_TIMEOUT_S = 240.0
+_REGISTRATION_TIMEOUT_S = 45.0
+_MAX_LISTED_NAMES = 10
+_UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+
+_NodesArgument = Annotated[
+    list[str] | None, typer.Argument(metavar="NODE...", help="Node names or IDs.", show_default=False)
+]
+_RemoveOption = Annotated[bool, typer.Option("--remove", help="Remove the nodes from the list.")]
+
+
+class _Switch(str, Enum):
+    ON = "on"
+    OFF = "off"
+
+
+def create_network(ctx: typer.Context) -> None:
+    """Create a network and print a join token.
+
+    This node becomes the first admin node: it holds the key of the network's certificate authority.
+    """
+    session = get_session(ctx)
+    status = session.client.post("network", "init")
+    try:
+        created = session.client.post("network", "tokens")
+        invitation = f"{_describe_token(created)}\n\n  iarnet network join {created['token']}\n"
+        invitation += "\nCreate more tokens with `iarnet network token`."
+    except Conflict as error:
+        created, invitation = {"token": None}, f"{error.message} {error.hint}"
+    session.output.print_result(
+        status | {"token": created["token"]},
+        f"Created a network with {status['name']} as its admin node.\n{invitation}",
+    )
+    _print_problems(session, status)
+
+
+def manage_tokens(
+    ctx: typer.Context,
+    ttl: Annotated[
+        str | None, typer.Option(metavar="DURATION", help="How long the token is valid. Defaults to 1h.")
+    ] = None,
+    uses: Annotated[int | None, typer.Option(metavar="N", help="How many nodes can join. Defaults to 1.")] = None,
+    admin: Annotated[bool, typer.Option("--admin", help="Invite admin nodes, which receive the CA's key.")] = False,
+    show_list: Annotated[bool, typer.Option("--list", help="List this node's tokens instead.")] = False,
+    delete: Annotated[str | None, typer.Option(metavar="ID", help="Delete a token instead.")] = None,
+) -> None:
+    """Create, list or delete join tokens.
+
+    Only the token goes to standard output. It is shown once, and is redeemed at this admin node.
+    """
+    session = get_session(ctx)
+    if sum((ttl is not None or uses is not None or admin, show_list, delete is not None)) > 1:
+        ctx.fail("--list and --delete cannot be combined with other options.")
+    if show_list:
+        _list_tokens(session)
+    elif delete is not None:
+        session.client.delete("network", "tokens", delete)
+        session.output.print_result({"id": delete, "removed": True}, f"Deleted join token {delete}.")
+    else:
+        body = {"ttl_s": None if ttl is None else _parse_seconds(ttl, "--ttl"), "uses": uses, "admin": admin}
+        created = session.client.post("network", "tokens", body={k: v for k, v in body.items() if v is not None})
+        if not session.output.json:
+            session.output.print_note(f"{_describe_token(created)} `iarnet network join TOKEN`")
+        session.output.print_result(created, created["token"])
+
+
+def join_network(
+    ctx: typer.Context,
+    token: Annotated[str, typer.Argument(metavar="TOKEN", help="A join token, or - to read it from standard input.")],
+    timeout: Annotated[str, typer.Option(metavar="DURATION", help="How long to wait for a connection.")] = "15s",
+) -> None:
+    """Join a network and wait for a connection."""
+    session = get_session(ctx)
+    timeout_s = _parse_seconds(timeout, "--timeout")
+    body = {"token": read_secret_value(session) if token == "-" else token, "timeout_s": timeout_s}
+    status = session.client.post("network", "join", body=body, within_s=timeout_s + _REGISTRATION_TIMEOUT_S)
+    role = "an admin node" if status["role"] == "admin" else "a member"
+    session.output.print_result(
+        status, f"{status['name']} joined as {role}, and is connected to {_join_names(status['connected_peers'])}."
+    )
+    _print_problems(session, status)
+
+
+def leave_network(
+    ctx: typer.Context,
+    yes: YesOption = False,
+    force: Annotated[bool, typer.Option("--force", help="Leave even if no other admin node is running.")] = False,
+) -> None:
+    """Leave the network.
+
+    The node keeps its ID and its applications. It needs a token to join again.
+    """
+    session = get_session(ctx)
+    confirm_action(session, "Leave the network? Joining again needs a token.", yes=yes)
+    status = session.client.post("network", "leave", body={"force": force}, within_s=_RENEWAL_TIMEOUT_S)
+    session.output.print_result(status, f"{status['name']} left the network.")
+
+
+def show_status(ctx: typer.Context) -> None:
+    """Show this node's membership and its problems."""
+    session = get_session(ctx)
+    status = session.client.get("network")
+    rows = {"Node": status["name"], "ID": status["node_id"]}
+    if status["role"] == "none":
+        rows["Role"] = "not a member; run `iarnet network init` or `iarnet network join TOKEN`"
+    else:
+        rows |= {"Role": status["role"], "Network": status["network_id"], "Certificate": _describe_expiry(status)}
+        rows["Connected to"] = _join_names(status["connected_peers"])
+        rows["Revoked nodes"] = _join_names(status["revoked"])
+    rows["Peer address"] = status["address"] or "none; this node only dials out"
+    if status["role"] == "admin":
+        rows["Join address"] = status["join_address"] or "none"
+    rows["Remote access"] = "on" if status["allow_remote_access"] else "off"
+    rows |= {"Allow list": _describe_list(status, "allow"), "Deny list": _describe_list(status, "deny")}
+    session.output.print_result(status, "\n".join(f"{label + ':':15}{value}" for label, value in rows.items()))
+    _print_problems(session, status)
+
+
+def renew_certificate(ctx: typer.Context) -> None:
+    """Renew this node's certificate now.
+
+    A node also does this by itself, halfway through the certificate's lifetime.
+    """
+    session = get_session(ctx)
+    status = session.client.post("network", "renew", within_s=_RENEWAL_TIMEOUT_S)
+    session.output.print_result(status, f"Renewed the certificate. It {_describe_expiry(status)}.")
+
+
+def revoke_node(
+    ctx: typer.Context,
+    node: Annotated[str, typer.Argument(metavar="NODE", help="Node name or ID.", show_default=False)],
+    yes: YesOption = False,
+) -> None:
+    """Exclude a node from the network permanently.
+
+    Run this on an admin node. A revoked admin node still holds the CA's key.
+    """
+    session = get_session(ctx)
+    confirm_action(session, f"Revoke {node}? This cannot be undone.", yes=yes)
+    revoked = session.client.post("network", "revocations", body={"node": node})
+    lines = [
+        f"Revoked {revoked['name'] or 'node'} ({revoked['id']}).",
+        *(f"warning: {w}" for w in revoked["warnings"]),
+    ]
+    session.output.print_result(revoked, "\n".join(lines))
+
+
+def change_allow_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
+    """Show or change this node's allow list.
+
+    Unless the list is empty, this node connects only with the members on it.
+    """
+    _change_list(ctx, "allow", nodes, remove=remove)
+
+
+def change_deny_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
+    """Show or change this node's deny list.
+
+    This node refuses the members on it, even if they are on the allow list.
+    """
+    _change_list(ctx, "deny", nodes, remove=remove)
+
+
+def set_remote_access(
+    ctx: typer.Context,
+    state: Annotated[_Switch | None, typer.Argument(metavar="on|off", show_default=False)] = None,
+) -> None:
+    """Show or switch remote access to this node.
+
+    Without remote access, the node offers no providers to other nodes.
+    """
+    session = get_session(ctx)
+    if state is None:
+        status = session.client.get("network")
+    else:
+        status = session.client.put("network", "remote-access", body={"allow_remote_access": state is _Switch.ON})
+    session.output.print_result(status, f"Remote access is {'on' if status['allow_remote_access'] else 'off'}.")
+
+
+COMMANDS: dict[str, Callable[..., None]] = {
+    "init": create_network,
+    "token": manage_tokens,
+    "join": join_network,
+    "leave": leave_network,
+    "status": show_status,
+    "renew": renew_certificate,
+    "revoke": revoke_node,
+    "allow": change_allow_list,
+    "deny": change_deny_list,
+    "remote-access": set_remote_access,
+}
+
+
+def _list_tokens(session: CliSession) -> None:
+    found = session.client.get("network", "tokens")
+    if session.output.json or not found["tokens"]:
+        session.output.print_result(found, "No join tokens. Create one with `iarnet network token`.")
+        return
+    session.output.print_table(
+        ("ID", "STATUS", "ROLE", "USES", "EXPIRES", "USED BY"),
+        (
+            (
+                token["id"],
+                colorize_status(token["status"]),
+                "admin" if token["admin"] else "member",
+                f"{len(token['used_by'])}/{token['uses']}",
+                _format_time(token["expires_at"]),
+                _join_names(token["used_by"]),
+            )
+            for token in found["tokens"]
+        ),
+    )
+
+
+def _change_list(ctx: typer.Context, name: str, nodes: list[str] | None, *, remove: bool) -> None:
+    session = get_session(ctx)
+    if nodes:
+        status = session.client.patch("network", "access-lists", name, body={"remove" if remove else "add": nodes})
+    elif remove:
+        ctx.fail("--remove needs at least one NODE.")
+    else:
+        status = session.client.get("network")
+    note = "\nThe list takes effect when this node becomes a member." if status["role"] == "none" else ""
+    session.output.print_result(status, f"{name.capitalize()} list: {_describe_list(status, name)}{note}")
+
+
+def _parse_seconds(text: str, option: str) -> int:
+    match = re.fullmatch(r"([1-9][0-9]{0,8})([smhd])", text)
+    if not match:
+        hint = "Use a whole number and a unit, such as 30s, 15m, 12h or 7d."
+        raise InvalidInput(f"{text!r} is not a valid duration.", where=option, hint=hint)
+    return int(match[1]) * _UNIT_SECONDS[match[2]]
+
+
+def _describe_token(token: dict[str, Any]) -> str:
+    nodes = f"{token['uses']} {'admin ' if token['admin'] else ''}node{'s' if token['uses'] > 1 else ''}"
+    return (
+        f"Join token {token['id']} admits {nodes} until {_format_time(token['expires_at'])}. On a node that can "
+        f"reach {token['join_address']}, run:"
+    )
+
+
+def _describe_expiry(status: dict[str, Any]) -> str:
+    expiry, renewal = _format_time(status["certificate_expires_at"]), _format_time(status["certificate_renews_at"])
+    return f"expires {expiry}; renewal is due {renewal}"
+
+
+def _describe_list(status: dict[str, Any], name: str) -> str:
+    return ", ".join(status[name]) or ("empty; all members are allowed" if name == "allow" else "empty")
+
+
+def _join_names(names: list[str]) -> str:
+    rest = len(names) - _MAX_LISTED_NAMES
+    return (", ".join(names[:_MAX_LISTED_NAMES]) or "none") + (f" and {rest} more" if rest > 0 else "")
+
+
+def _format_time(text: str) -> str:
+    return f"{datetime.fromisoformat(text).astimezone(UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+def _print_problems(session: CliSession, status: dict[str, Any]) -> None:
+    for problem in () if session.output.json else status["problems"]:
+        session.output.print_text(f"problem: {problem['message']}  [{problem['code']}]", style="yellow")
+        if problem["hint"]:
+            session.output.print_text(f"  hint:  {problem['hint']}")
