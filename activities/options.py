@@ -95,6 +95,7 @@ ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)
 WATCH_OPTIONS = _options(10, 0, heartbeat=False, schedule_to_start_s=None)
 # Every node restart counts as an attempt, so the backoff must stay short.
 FOLLOW_PROVIDER_OPTIONS = _options(10 * 365 * 86400, 0, schedule_to_start_s=None, max_backoff_s=0.5)
+FOLLOW_PEERS_OPTIONS = FOLLOW_PROVIDER_OPTIONS
 
 
 class LocalActivityOptions(TypedDict, total=False):
@@ -149,5 +150,5 @@ def build_task_queue(node: str) -> str:
 
 
 def provider_watch_task_queue(node: str) -> str:
-    """Return the task queue for the long-running provider-following activities on `node`."""
+    """Return the task queue for the long-running activities that follow providers and peers on `node`."""
     return f"iarnet.node.{node}.watches"

@@ -22,6 +22,7 @@ from activities.batch import BatchActivities
 from activities.builds import BuildActivities
 from activities.certificates import CertificateActivities, ensure_certificate_watch
 from activities.deployments import DeploymentRecordActivities
+from activities.gossip import GossipActivities
 from activities.input_claims import InputClaimActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
@@ -61,7 +62,7 @@ from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import format_docs_url, run_api_server
 from workers.process.grpc_server import run_grpc_server
 from workers.process.roles import ProcessRole
-from workers.recovery.missing_workflows import is_workflow_running, start_missing_workflows
+from workers.recovery.missing_workflows import ensure_gossip, is_workflow_running, start_missing_workflows
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
@@ -138,7 +139,7 @@ async def run_node(
             stack.callback(asyncio.create_task(provider_sync).cancel)
         else:
             watches = await _start_workers(
-                stack, settings, adapters, supervisor, connected.client, recovery, extra_providers
+                stack, settings, role, adapters, supervisor, connected.client, recovery, extra_providers
             )
         token = data_directory.read_or_create_token(settings.token_file)
         url = ""
@@ -181,6 +182,7 @@ def _create_trace_export(settings: Settings) -> AbstractAsyncContextManager[Sequ
 async def _start_workers(
     stack: AsyncExitStack,
     settings: Settings,
+    role: ProcessRole,
     adapters: NodeAdapters,
     supervisor: ProviderSupervisor,
     client: Client,
@@ -207,11 +209,16 @@ async def _start_workers(
         stack.callback(
             asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel
         )
-    return await _recover(adapters.store, watch_activities, client, recovery)
+    return await _recover(settings, role, adapters.store, watch_activities, client, recovery)
 
 
 async def _recover(
-    store: SqlStore, watch_activities: WatchActivities, client: Client, recovery: StaleActivityRecovery
+    settings: Settings,
+    role: ProcessRole,
+    store: SqlStore,
+    watch_activities: WatchActivities,
+    client: Client,
+    recovery: StaleActivityRecovery,
 ) -> Sequence[WorkflowExecution]:
     """Recover the previous process's work, except for the health watches, which are returned."""
     runs = await recovery.list_open_runs()
@@ -219,6 +226,8 @@ async def _recover(
     others = [run for run in runs if run.workflow_type != "HealthWatch"]
     await recovery.recover(others)
     await start_missing_workflows(client, store, watch_activities, {run.id for run in runs})
+    if role == "node":
+        await ensure_gossip(client, settings.node_name, runs, is_only_node=not settings.temporal.address)
     return watches
 
 
@@ -404,6 +413,7 @@ def _create_activities(
         is_open=partial(is_workflow_running, client),
     )
     certificate_activities = CertificateActivities(store, secrets, gateway, adapters.issuers.by_kind, utc_now)
+    gossip_activities = GossipActivities(store.peers, client)
     return ActivityGroups(
         shared=[
             InputClaimActivities(store.input_claims).claim_input,
@@ -424,6 +434,7 @@ def _create_activities(
             certificate_activities.get_certificate_status,
             certificate_activities.set_domain_error,
             certificate_activities.delete_certificate_keys,
+            gossip_activities.sync_discovered_providers,
         ],
         node_local=[
             source_activities.import_source,
@@ -442,7 +453,7 @@ def _create_activities(
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
         ],
-        watches=[watch_activities.follow_provider],
+        watches=[watch_activities.follow_provider, gossip_activities.follow_peers],
         builds=[build_activities.build_image],
     )
 

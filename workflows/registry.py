@@ -4,6 +4,7 @@ from workflows.analyze_app import AnalyzeApp
 from workflows.certificate_watch import CertificateWatch
 from workflows.delete_app import DeleteApp
 from workflows.deploy_app import DeployApp
+from workflows.gossip import Gossip
 from workflows.health_watch import HealthWatch
 from workflows.import_app import ImportApp
 from workflows.plan_change import PlanChange
@@ -24,4 +25,5 @@ WORKFLOWS = (
     ProviderWatch,
     CertificateWatch,
     Reconcile,
+    Gossip,
 )

@@ -15,6 +15,8 @@ from temporalio.api.history.v1 import HistoryEvent
 from temporalio.client import WorkflowHistory
 from temporalio.converter import DataConverter
 
+from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
+
 HISTORY_DIR = Path(__file__).parent / "histories"
 # Host paths, as opposed to paths inside a container and placeholders.
 HOST_PATHS = re.compile(r"/(tmp|home|root|work|run|Users|var/folders|private)/")
@@ -64,7 +66,7 @@ def _is_user_input(event: HistoryEvent) -> bool:
     """Check whether the event carries user input. A watch's start event carries its saved state instead."""
     workflow_type = event.workflow_execution_started_event_attributes.workflow_type.name
     return (
-        bool(workflow_type and not workflow_type.endswith("Watch"))
+        bool(workflow_type and workflow_type not in WATCH_WORKFLOW_TYPES)
         or event.event_type == EventType.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED
     )
 

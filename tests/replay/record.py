@@ -8,6 +8,8 @@ import asyncio
 import socket
 import tempfile
 from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,10 +18,13 @@ from temporalio.client import Client, WorkflowFailureError
 
 from activities.options import SHARED_TASK_QUEUE
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
+from iarnet.store.factory import open_store
 from tests.contract.docker_engine import engine_url
+from tests.e2e.gossip_state import wait_for_cursor
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
 from tests.e2e.temporal_client import connect_client
+from tests.peers import build_peer
 from tests.replay.histories import decrypt_history, save_history
 
 GOOD = "httpd -f -p 8080 -h /etc"
@@ -143,6 +148,7 @@ async def record(recorder: Recorder) -> None:
     nowhere = {"provider_id": "nowhere", "home": recorder.running.name}
     await run("ProviderWatch-failed", "ProviderWatch", "provider.nowhere", nowhere)
     await record_reconcile(recorder)
+    await record_gossip(recorder)
     await record_batches(recorder)
 
 
@@ -158,6 +164,19 @@ async def record_batches(recorder: Recorder) -> None:
 async def record_reconcile(recorder: Recorder) -> None:
     await recorder.run("Reconcile-good", "Reconcile", "reconcile.local-docker.1", {"provider_id": "local-docker"})
     await recorder.run("Reconcile-failed", "Reconcile", "reconcile.nowhere", {"provider_id": "nowhere"})
+
+
+async def record_gossip(recorder: Recorder) -> None:
+    """Write a peer's join and failure to the node's store, as its network would."""
+    name = recorder.running.name
+    store = await open_store(f"sqlite:///{recorder.running.data / 'iarnet.db'}", partial(datetime.now, UTC))
+    gossip = recorder.client.get_workflow_handle(f"gossip.{name}")
+    for cursor, status in enumerate(("alive", "dead"), 1):
+        await store.peers.record(name, [build_peer("rack-2", status=status)])
+        await asyncio.to_thread(wait_for_cursor, recorder.running, cursor)
+    await store.aclose()
+    await recorder.save_run("Gossip-good", gossip.id)
+    await recorder.run("Gossip-failed", "Gossip", "gossip.other", {"node": name})
 
 
 async def main() -> None:

@@ -23,12 +23,14 @@ OPTIONS: dict[str, Any] = {k: v for k, v in vars(options).items() if k.isupper()
 UNLIMITED_OPTIONS = {
     "WATCH_OPTIONS": "a watch waits until a worker is available",
     "FOLLOW_PROVIDER_OPTIONS": "runs as long as the provider exists; heartbeats show that it is alive",
+    "FOLLOW_PEERS_OPTIONS": "runs as long as the node exists; heartbeats show that it is alive",
 }
 """Activity options without a limit on the time until a worker starts them."""
 
 UNBOUNDED_WAITS = {
     ("workflows/change/executor.py", "_run_operation"): "its batch, which has a timeout",
     ("workflows/change/executor.py", "_await_dependencies"): "other operations, each of which has a timeout",
+    ("workflows/gossip.py", "run"): "new changes: it runs as long as its node",
     ("workflows/health_watch.py", "_watch"): "new work: a watch runs as long as its app",
     ("workflows/health_watch.py", "_cancel_tasks"): "the tasks that it has cancelled",
     ("workflows/provider_watch.py", "run"): "new work: a watch runs as long as its provider",

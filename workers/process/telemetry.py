@@ -24,6 +24,7 @@ from temporalio.contrib.opentelemetry import TracingInterceptor
 
 from iarnet.errors import IarnetError
 from iarnet.observability import tracing
+from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 
 _EXPORT_INTERVAL_MS = 1000
 _FLUSH_TIMEOUT_S = 2.0
@@ -149,4 +150,4 @@ class _ChangeSampler(Sampler):
 
 
 def _is_watch(name: str) -> bool:
-    return name.endswith("Watch")
+    return name.endswith(WATCH_WORKFLOW_TYPES)

@@ -1,20 +1,21 @@
 """Starts missing workflows once, when a node starts."""
 
 import asyncio
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from contextlib import suppress
 
 import structlog
-from temporalio.client import Client
+from temporalio.client import Client, WorkflowExecution
 from temporalio.common import WorkflowIDConflictPolicy, WorkflowIDReusePolicy
 from temporalio.exceptions import WorkflowAlreadyStartedError
 from temporalio.service import RPCError, RPCStatusCode
 
 from activities.certificates import ensure_certificate_watch
-from activities.options import SHARED_TASK_QUEUE
+from activities.options import SHARED_TASK_QUEUE, WORKFLOW_TASK_TIMEOUT
 from activities.watches import WatchActivities
 from api.runs.starter import import_workflow_id
 from iarnet.models.app import App
+from iarnet.models.peer_feed import GossipState
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.watch_state import ProviderWatchState
 from iarnet.models.workflow_io import ChangeRequest, ImportRequest
@@ -48,6 +49,29 @@ async def ensure_provider_watch(client: Client, info: ProviderInfo, *, added: bo
         await watch.signal("set_home_node", info.home)
 
 
+async def ensure_gossip(
+    client: Client, node: str, open_runs: Sequence[WorkflowExecution] = (), *, is_only_node: bool = False
+) -> None:
+    """Start the `gossip.{node}` workflow unless it is running.
+
+    If no other node uses this Temporal server, any other `Gossip` among `open_runs` is from before the node was
+    renamed, and is cancelled.
+    """
+    for run in open_runs:
+        if is_only_node and run.workflow_type == "Gossip" and run.id != f"gossip.{node}":
+            await _cancel_if_running(client, run.id)
+    await client.start_workflow(
+        "Gossip",
+        GossipState(node=node),
+        id=f"gossip.{node}",
+        task_queue=SHARED_TASK_QUEUE,
+        id_conflict_policy=WorkflowIDConflictPolicy.USE_EXISTING,
+        id_reuse_policy=WorkflowIDReusePolicy.ALLOW_DUPLICATE,
+        static_summary=f"Follow the peers of {node}",
+        task_timeout=WORKFLOW_TASK_TIMEOUT,
+    )
+
+
 async def start_missing_workflows(
     client: Client, store: Store, watch_activities: WatchActivities, running: Container[str]
 ) -> None:
@@ -72,6 +96,14 @@ async def start_missing_workflows(
     hosts_with_keys = {name.split("/")[1] for name in await store.secrets.list_names("tls/")}
     for host in hosts_with_keys - {domain.host for domain in domains}:
         await ensure_certificate_watch(client, host, changed=True)
+
+
+async def _cancel_if_running(client: Client, workflow_id: str) -> None:
+    try:
+        await client.get_workflow_handle(workflow_id).cancel()
+    except RPCError as error:
+        if error.status != RPCStatusCode.NOT_FOUND:
+            raise
 
 
 async def _check_app(
