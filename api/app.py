@@ -36,6 +36,7 @@ from api.routes import (
     network,
     node,
     overrides,
+    peers,
     providers,
     reconciliation,
     repository_analysis,
@@ -45,7 +46,7 @@ from api.routes import (
     volumes,
     workflow_replay,
 )
-from api.routes.compat import application, resource
+from api.routes.compat import application, nodes, resource
 
 DESCRIPTION = """
 IARNet deploys applications from Git repositories.
@@ -61,13 +62,14 @@ TAGS = [
     {"name": "deployments", "description": "Deployment history, revisions and instances"},
     {"name": "runs", "description": "Workflow progress and replay"},
     {"name": "logs", "description": "Instance logs, build logs, exec and placement decisions"},
-    {"name": "events", "description": "Application event log"},
+    {"name": "events", "description": "Event logs of applications and of the node"},
     {"name": "settings", "description": "Overrides that apply without a commit"},
     {"name": "secrets", "description": "Encrypted, write-only secrets"},
     {"name": "volumes", "description": "Volumes and the providers that hold them"},
     {"name": "communication", "description": "Gateway endpoints, routes and domains"},
     {"name": "providers", "description": "Providers that run instances"},
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
+    {"name": "peers", "description": "Other nodes, their health and the topology"},
     {"name": "node", "description": "Node identity, health and metrics"},
     {"name": "compat", "description": "Unversioned compatibility API"},
 ]
@@ -94,12 +96,13 @@ def _create_compat_alias(router: APIRouter) -> APIRouter:
 
 _GATEWAY_ROUTERS = (endpoints.router, traffic_routes.router, domains.router)
 ROUTERS = (
-    *(health.router, metrics.router, resource.router, application.router),
+    *(health.router, metrics.router, resource.router, application.router, nodes.router),
     *map(_create_compat_alias, _GATEWAY_ROUTERS),
     *(node.router, apps.router, app_analysis.router, repository_analysis.router, changes.router),
     *(deployments.router, runs.router, events.router, logs.router, exec.router, overrides.router, env.router),
     *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
+    peers.router,
     codec.router,
     network.router,
     swagger_ui.router,

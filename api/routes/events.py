@@ -1,4 +1,4 @@
-"""Route that lists and streams an application's events."""
+"""Routes that list and stream the events of an application or of the node."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -17,7 +17,7 @@ from iarnet.errors import NotFound
 from iarnet.models.app import AppEvent
 from iarnet.models.base import AppName, Value
 
-router = APIRouter(prefix="/api/v1/apps/{app}/events", tags=["events"])
+router = APIRouter(prefix="/api/v1", tags=["events"])
 
 _POLL_INTERVAL_S = 0.5
 
@@ -29,7 +29,7 @@ class EventList(Value):
 
 
 @router.get(
-    "",
+    "/apps/{app}/events",
     operation_id="listEvents",
     summary="List or follow events",
     response_model=EventList,
@@ -53,6 +53,31 @@ async def list_events(
     if not found:
         await context.store.apps.get(app)
     return sse_response(_follow_events(context, app, after)) if follow else EventList(events=found)
+
+
+@router.get(
+    "/node/events",
+    operation_id="listNodeEvents",
+    summary="List or follow node events",
+    response_model=EventList,
+    responses=error_responses() | sse_openapi_responses("event", json_model=EventList),
+    dependencies=[require("peer.read", "peer")],
+)
+async def list_node_events(
+    context: ContextDep,
+    after: int = Query(0, ge=0, le=MAX_ID),
+    limit: int = Query(200, ge=1, le=1000),
+    follow: bool = False,
+    last_event_id: Annotated[str | None, Header(pattern=r"^\d{1,9}$")] = None,
+) -> EventList | StreamingResponse:
+    """Return the joins, failures, returns, departures and revocations of peers; with `follow`, stream them.
+
+    Nodes that share a database share this log; `data.node` names the one that observed an event.
+    """
+    after = max(after, int(last_event_id or 0))
+    if follow:
+        return sse_response(_follow_events(context, "", after))
+    return EventList(events=await context.store.events.list("", after=after, limit=limit))
 
 
 async def _follow_events(context: ContextDep, app: str, after: int) -> AsyncIterator[ServerSentEvent]:

@@ -12,7 +12,7 @@ from iarnet.models.base import Timestamp, Value
 router = APIRouter(prefix="/api/v1/node", tags=["node"], responses=error_responses())
 
 
-class NodeInfo(Value):
+class NodeIdentity(Value):
     """Node identity. `owner` is the `iarnet.owner` label of its resources; `temporal_ui` may be empty."""
 
     node: str
@@ -25,9 +25,9 @@ class NodeInfo(Value):
 
 
 @router.get("", operation_id="getNode", summary="Get node information", dependencies=[require("node.read", "node")])
-async def get_node(context: ContextDep) -> NodeInfo:
+async def get_node(context: ContextDep) -> NodeIdentity:
     """Return the node's identity, version and current time."""
-    return NodeInfo(
+    return NodeIdentity(
         node=context.node,
         owner=context.owner,
         version=version("iarnet"),

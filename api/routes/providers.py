@@ -9,6 +9,7 @@ from api.permissions import require
 from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
+from iarnet.models.peer_feed import DiscoveredProvider
 from iarnet.models.provider import (
     ProviderHealth,
     ProviderRegistration,
@@ -20,10 +21,11 @@ router = APIRouter(prefix="/api/v1", tags=["providers"])
 
 
 class ProviderList(Value):
-    """The last known state of all `providers`, and the `registrations` that users added."""
+    """The state of all `providers`, the `registrations` that users added, and the providers `discovered` on peers."""
 
     providers: list[ProviderState]
     registrations: list[ProviderRegistration]
+    discovered: list[DiscoveredProvider]
 
 
 class ProviderAdded(Value):
@@ -50,9 +52,13 @@ class CapacityView(Value):
     dependencies=[require("provider.read", "provider")],
 )
 async def list_providers(context: ContextDep) -> ProviderList:
-    """Return all providers and registrations."""
+    """Return all providers and registrations, and the providers that live peers advertise."""
     rows = context.store.providers
-    return ProviderList(providers=await rows.list_states(), registrations=await rows.list_registrations())
+    return ProviderList(
+        providers=await rows.list_states(),
+        registrations=await rows.list_registrations(),
+        discovered=await context.store.peers.list_providers(context.node) if context.network else [],
+    )
 
 
 @router.post(

@@ -23,6 +23,7 @@ from iarnet.cli.commands import (
     logs,
     network,
     node,
+    peers,
     providers,
     reconcile,
     secrets,
@@ -51,6 +52,7 @@ HELP_SECTIONS = {
         "worker",
         "providers",
         "network",
+        "peers",
         "reconcile",
         "temporal",
         "doctor",
@@ -98,8 +100,11 @@ class DefaultListGroup(TyperGroup):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Insert `ls` if the arguments name no subcommand."""
         takes_argument = any(parameter.param_type_name == "argument" for parameter in self.commands["ls"].params)
+        is_for_list = not args or (
+            (takes_argument or args[0][:1] == "-") and args[0] not in (*self.commands, "--help")
+        )
         # During shell completion the arguments may be incomplete.
-        if not ctx.resilient_parsing and (not args or (takes_argument and args[0] not in (*self.commands, "--help"))):
+        if is_for_list and not ctx.resilient_parsing:
             args = ["ls", *args]
         return super().parse_args(ctx, args)
 
@@ -231,6 +236,14 @@ def _build_app() -> typer.Typer:
             add=providers.add_provider,
             test=providers.check_provider,
             rm=providers.remove_provider,
+        ),
+        _build_group(
+            "peers",
+            "List and check the other nodes.",
+            ls=peers.list_peers,
+            add=peers.add_peer,
+            check=peers.check_peer,
+            remove=peers.remove_peer,
         ),
     ):
         root.add_typer(group, name=group.info.name)

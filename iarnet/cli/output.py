@@ -1,6 +1,7 @@
 """Terminal output: text, tables, JSON and errors."""
 
 import json
+import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, TextIO
@@ -13,8 +14,8 @@ from rich.text import Text
 from iarnet.errors import IarnetError
 
 _STATUS_STYLES = {
-    "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "ok", "ready"),
-    "bold red": ("failed", "fail", "unreachable"),
+    "green": ("healthy", "completed", "kept", "succeeded", "running", "active", "alive", "ok", "ready"),
+    "bold red": ("failed", "fail", "unreachable", "dead", "revoked"),
     "yellow": (
         "not released",
         "degraded",
@@ -26,9 +27,13 @@ _STATUS_STYLES = {
         "draining",
         "warn",
         "waiting",
+        "suspect",
+        "unverified",
     ),
     "cyan": ("building", "pulling", "starting", "deploying", "changing"),
 }
+# JSON does not require escaping these, but terminals interpret them: C1 controls, line separators and bidi controls.
+_TERMINAL_CONTROLS = re.compile(r"[\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 
 
 class ConsoleOutput:
@@ -43,11 +48,11 @@ class ConsoleOutput:
 
     def print_json(self, value: Any) -> None:
         """Print an indented JSON document."""
-        self._write(json.dumps(_to_jsonable(value), indent=2, ensure_ascii=False))
+        self._write(_format_json(value, indent=2))
 
     def print_json_line(self, value: Any) -> None:
         """Print one item of a stream as a single line of JSON."""
-        self._write(json.dumps(_to_jsonable(value), ensure_ascii=False))
+        self._write(_format_json(value))
 
     def print_result(self, value: Any, text: str = "") -> None:
         """Print `value` as JSON with `--json`, otherwise `text`."""
@@ -75,7 +80,7 @@ class ConsoleOutput:
     def print_error(self, error: IarnetError) -> None:
         """Print an error to stderr, with its code, location, hint and log tail."""
         if self.json:
-            sys.stderr.write(json.dumps({"error": error.details()}, ensure_ascii=False) + "\n")
+            sys.stderr.write(_format_json({"error": error.details()}) + "\n")
             return
         headline = prefix_with_component_name(error.component, error.message)
         self.err.print(
@@ -121,6 +126,11 @@ def colorize_status(status: str) -> Text:
     return Text(status, style=next((style for style, names in _STATUS_STYLES.items() if status in names), ""))
 
 
+def _format_json(value: Any, indent: int | None = None) -> str:
+    text = json.dumps(_to_jsonable(value), indent=indent, ensure_ascii=False)
+    return _TERMINAL_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
+
+
 def _to_jsonable(value: Any) -> Any:
     """Convert models to JSON types, recursing into lists and mappings."""
     if isinstance(value, BaseModel):
@@ -133,3 +143,8 @@ def _to_jsonable(value: Any) -> Any:
 def replace_control_characters(text: str) -> str:
     """Replace control characters, so that container output can't inject terminal escape sequences."""
     return "".join(c if c.isprintable() or c in "\n\t" else "\ufffd" for c in text)
+
+
+def to_single_line(text: str) -> str:
+    """Replace control characters and line breaks, so that a peer's text can't forge a line of output."""
+    return "".join(c if c.isprintable() else "\ufffd" for c in text)

@@ -21,6 +21,8 @@ Action = Literal[
     "node.read",
     "payload.decode",
     "payload.encode",
+    "peer.manage",
+    "peer.read",
     "provider.manage",
     "provider.read",
     "run.read",
@@ -39,7 +41,9 @@ Action = Literal[
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """
 
-ResourceKind = Literal["app", "deployment", "domain", "endpoint", "node", "provider", "route", "run", "secret"]
+ResourceKind = Literal[
+    "app", "deployment", "domain", "endpoint", "node", "peer", "provider", "route", "run", "secret"
+]
 
 
 class Resource(Value):

@@ -3,13 +3,15 @@
 from typing import Literal
 
 from iarnet.models.base import Timestamp, Value
-from iarnet.models.network import AdvertisedProvider, PeerStatus
+from iarnet.models.network import AdvertisedProvider, Peer, PeerStatus
 from iarnet.models.provider import ProviderStatus
 
 PeerChangeKind = Literal[
     "joined", "suspected", "refuted", "failed", "returned", "left", "revoked", "updated", "removed"
 ]
 """`refuted` ends a suspicion. `updated` is any other change of a peer's identity, providers or status."""
+
+DiscoveredProviderStatus = Literal[ProviderStatus, "unverified", "suspect"]
 
 MAX_BATCH_BYTES = 64_000
 """The largest signal that the `Gossip` workflow receives."""
@@ -48,8 +50,18 @@ class DiscoveredProvider(Value):
 
     node_id: str
     node_name: str
-    status: ProviderStatus | Literal["unverified", "suspect"]
+    status: DiscoveredProviderStatus
     provider: AdvertisedProvider
+
+
+def describe_discovered_provider(owner: Peer, provider: AdvertisedProvider) -> DiscoveredProvider:
+    """Return a peer's provider with the status that this node attributes to it."""
+    return DiscoveredProvider(
+        node_id=owner.info.id,
+        node_name=owner.info.name,
+        status="unverified" if not owner.verified else provider.status if owner.status == "alive" else "suspect",
+        provider=provider,
+    )
 
 
 class PeerTableSize(Value):

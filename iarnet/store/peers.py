@@ -9,7 +9,14 @@ from typing import Any
 from sqlalchemy import Connection, Row, bindparam, delete, func, select, update
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
-from iarnet.models.peer_feed import DiscoveredProvider, PeerChange, PeerChangeBatch, PeerChangeKind, PeerTableSize
+from iarnet.models.peer_feed import (
+    DiscoveredProvider,
+    PeerChange,
+    PeerChangeBatch,
+    PeerChangeKind,
+    PeerTableSize,
+    describe_discovered_provider,
+)
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.events import insert_events, prune_node_events
@@ -207,9 +214,4 @@ def _row_to_peer(row: Row[Any]) -> Peer:
 def _describe_provider(owner: Peer, stored: AdvertisedProvider) -> DiscoveredProvider:
     # Free capacity changes without an entry in the feed, so it comes from the peer table.
     available = next((p.available for p in owner.info.providers if p.id == stored.id), stored.available)
-    return DiscoveredProvider(
-        node_id=owner.info.id,
-        node_name=owner.info.name,
-        status="unverified" if not owner.verified else stored.status if owner.status == "alive" else "suspect",
-        provider=stored.model_copy(update={"available": available}),
-    )
+    return describe_discovered_provider(owner, stored.model_copy(update={"available": available}))

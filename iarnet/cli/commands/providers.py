@@ -7,7 +7,7 @@ import typer
 
 from iarnet.cli.arguments import YesOption, confirm_action, parse_key_values
 from iarnet.cli.exit_codes import EXIT_FAILED
-from iarnet.cli.output import colorize_status
+from iarnet.cli.output import colorize_status, to_single_line
 from iarnet.cli.session import get_session
 from iarnet.errors import InvalidInput
 from iarnet.models.quantity import format_milli_units, format_size, parse_milli_units, parse_size
@@ -22,7 +22,7 @@ _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider I
 
 
 def list_providers(ctx: typer.Context) -> None:
-    """List providers and their reserved and free capacity."""
+    """List providers and their reserved and free capacity, and those discovered on peers."""
     session = get_session(ctx)
     found = session.client.get("providers")
     if session.output.json:
@@ -34,6 +34,7 @@ def list_providers(ctx: typer.Context) -> None:
         for r in found["registrations"]
         if r["id"] not in seen
     ]
+    rows += map(_format_discovered_row, found["discovered"])
     columns = ("provider", "type", "status", "host", "cores free", "memory free", "reserved", "problem")
     return session.output.print_table(columns, rows)
 
@@ -126,6 +127,24 @@ def _row(document: dict[str, Any]) -> tuple[Any, ...]:
         f"{format_milli_units(reserved.cpu_millis)} cores, {format_size(reserved.memory_bytes)}",
     )
     return (info.id, info.type, colorize_status(state.status), host, *capacity, state.health.problem)
+
+
+def _format_discovered_row(discovered: dict[str, Any]) -> tuple[Any, ...]:
+    provider, status = discovered["provider"], discovered["status"]
+    host = f"{provider['host']}:{provider['port']}" if provider["port"] else provider["host"]
+    free = provider["available"]
+    # The plaintext exchange carries no capacity, and zero would look like a full provider.
+    is_measured = any(provider["total"].values())
+    return (
+        to_single_line(f"{discovered['node_name']}/{provider['id']}"),
+        to_single_line(provider["type"]),
+        colorize_status(status),
+        to_single_line(host),
+        format_milli_units(free["cpu_millis"]) if is_measured else "",
+        format_size(free["memory_bytes"]) if is_measured else "",
+        "",
+        "discovered on a peer; not used for deployments",
+    )
 
 
 def _format_health(health: dict[str, Any]) -> str:

@@ -40,6 +40,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
+from tests.peers import StaticNetwork
 from tests.stores import new_store
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.cli.scripted_workflows import WORKFLOWS
@@ -177,6 +178,7 @@ def _api(client: Client, store: Store):
             replay=replay,
             analyze=analyze,
             gateway=gateway,
+            network=StaticNetwork(store),
         )
     )
 
