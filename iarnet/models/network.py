@@ -60,7 +60,7 @@ class AdvertisedProvider(Value):
 
 
 class NodeInfo(Value):
-    """What a node advertises about itself.
+    """The description that a node advertises.
 
     `address` is the `host:port` of its peer service, or empty if it accepts no connections. `join_address` is the
     `host:port` at which an admin node issues certificates. A node without remote access advertises no providers.

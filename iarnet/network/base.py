@@ -149,7 +149,7 @@ class NetworkControl(Protocol):
     """The running node's connection to its network, whether or not it is a member."""
 
     async def describe_node(self) -> NodeInfo:
-        """Return what this node advertises."""
+        """Return the description that this node advertises."""
 
     async def add_peer(self, address: str) -> Peer:
         """Contact `host:port` now, remember the address across restarts, and return the peer.

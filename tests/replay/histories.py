@@ -47,7 +47,7 @@ def save_history(name: str, history: WorkflowHistory, replacements: Mapping[str,
         raise ValueError(
             f"{name} holds a path of this machine: {found.string[found.start() - 40 : found.end() + 40]}"
         )
-    document = {"id": history.workflow_id, "history": history.to_json_dict()}
+    document = {"id": _replace_all(history.workflow_id, replacements), "history": history.to_json_dict()}
     HISTORY_DIR.mkdir(exist_ok=True)
     # A fixed timestamp in the gzip header makes the file reproducible.
     packed = gzip.compress(json.dumps(document, sort_keys=True, separators=(",", ":")).encode(), mtime=0)

@@ -28,6 +28,7 @@ from iarnet.models.bound_input import INPUT_LIFETIME, OPERATOR_PURPOSE, BoundInp
 from tests.replay.histories import history_text
 from tests.stores import new_store
 from workers.payload_codec import create_data_converter
+from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 from workers.temporal.input_authentication import InputAuthenticationInterceptor
 from workflows.registry import WORKFLOWS
 from workflows.runtime.input_authentication import SINGLE_RUN_WORKFLOWS
@@ -295,4 +296,4 @@ async def test_holder_keeps_an_input_after_it_expires(installation: Installation
 
 def test_only_watches_can_be_reset() -> None:
     names = {each.__name__ for each in WORKFLOWS}
-    assert {name for name in names if not name.endswith("Watch")} == SINGLE_RUN_WORKFLOWS
+    assert names - {*WATCH_WORKFLOW_TYPES} == SINGLE_RUN_WORKFLOWS

@@ -15,9 +15,7 @@ def show_events(
     ctx: typer.Context,
     app: Annotated[
         str | None,
-        typer.Argument(
-            metavar="[APP]", help="Application name. Omit it for the events of peers.", show_default=False
-        ),
+        typer.Argument(metavar="APP", help="Application name. Omit it for the events of peers.", show_default=False),
     ] = None,
     follow: FollowOption = False,
     after: Annotated[int, typer.Option(metavar="ID", help="Show only events after this ID.", min=0)] = 0,

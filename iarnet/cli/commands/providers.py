@@ -22,7 +22,10 @@ _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider I
 
 
 def list_providers(ctx: typer.Context) -> None:
-    """List providers and their reserved and free capacity, and those discovered on peers."""
+    """List providers and their reserved and free capacity.
+
+    The providers of peers are listed as NODE/PROVIDER.
+    """
     session = get_session(ctx)
     found = session.client.get("providers")
     if session.output.json:

@@ -9,6 +9,7 @@ from iarnet.models.activity_io import OperationInput
 from iarnet.models.base import WorkflowRequest
 from iarnet.models.workflow_io import ChangeRequest
 from workers.payload_converter import StrictPayloadConverter
+from workers.temporal.auto_upgrade import WATCH_WORKFLOW_TYPES
 from workflows.registry import WORKFLOWS
 
 CONVERTER = StrictPayloadConverter()
@@ -47,4 +48,6 @@ def test_rejects_request_only_if_it_uses_unknown_option() -> None:
 def test_user_started_workflows_take_strict_requests(workflow: Any) -> None:
     """Watches are exempt, because they restart themselves with their previous state."""
     [kind] = workflow.run.__annotations__.keys() - {"return"}
-    assert issubclass(workflow.run.__annotations__[kind], WorkflowRequest) != workflow.__name__.endswith("Watch")
+    assert issubclass(workflow.run.__annotations__[kind], WorkflowRequest) != (
+        workflow.__name__ in WATCH_WORKFLOW_TYPES
+    )
