@@ -18,6 +18,7 @@ from pydantic.fields import FieldInfo
 
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.discovery import DiscoverySettings
+from iarnet.config.gossip import GossipSettings
 from iarnet.config.network import NetworkSettings
 from iarnet.config.sections import (
     AnalysisSettings,
@@ -102,6 +103,7 @@ class Settings(Value):
     grpc: GrpcSettings = GrpcSettings()
     discovery: DiscoverySettings = DiscoverySettings()
     network: NetworkSettings = NetworkSettings()
+    gossip: GossipSettings = GossipSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
     gateway: GatewaySettings = GatewaySettings()

@@ -1,1 +1,1 @@
-"""The gossip protocol as a state machine, without I/O, clock or randomness of its own."""
+"""The gossip protocol as a state machine without I/O, clock or cryptography. See docs/gossip.md."""
