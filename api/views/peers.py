@@ -106,7 +106,8 @@ async def list_nodes(context: ApiContext) -> list[Peer]:
     """Return this node, followed by its peers. Raises like `require_network`."""
     info = await require_network(context).describe_node()
     this_node = Peer(info=info, status="alive", last_seen=context.clock())
-    return [this_node, *await context.store.peers.list_peers(context.node)]
+    # A running clone of this node is a peer with the same ID.
+    return [this_node, *(p for p in await context.store.peers.list_peers(context.node) if p.info.id != info.id)]
 
 
 def find_peer(peers: Sequence[Peer], key: str) -> Peer:

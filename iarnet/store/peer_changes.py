@@ -15,6 +15,16 @@ _EVENT_MESSAGES: dict[PeerChangeKind, str] = {
 }
 
 
+def resolve_status(previous: Peer | None, reported: Peer) -> Peer:
+    """Return the peer to store. One that is gone stays gone while it is only `suspect`.
+
+    A restarted node learns of a dead peer as a suspicion, and its own probes then fail. That is not a return.
+    """
+    if previous and previous.status not in LIVE_STATUSES and reported.status == "suspect":
+        return reported.model_copy(update={"status": previous.status, "last_seen": previous.last_seen})
+    return reported
+
+
 def classify_change(previous: Peer | None, current: Peer) -> PeerChangeKind | None:
     """Return the kind of a change, or None if only measurements differ, such as the load or the round-trip time."""
     is_live = current.status in LIVE_STATUSES

@@ -20,7 +20,7 @@ from iarnet.models.peer_feed import (
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.events import insert_events, prune_node_events
-from iarnet.store.peer_changes import classify_change, create_event
+from iarnet.store.peer_changes import classify_change, create_event, resolve_status
 from iarnet.store.statements import delete_rows, insert_if_absent, select_rows, upsert_row
 from iarnet.store.tables import discovered_providers, peer_addresses, peer_changes, peer_feeds, peers
 
@@ -151,8 +151,9 @@ def _record(
 ) -> bool:
     head = _lock_feed(connection, node)
     found: list[tuple[PeerChangeKind, Peer]] = []
-    for peer in changed:
-        previous = select_rows(connection, _PEERS, node=node, id=peer.info.id).scalar()
+    for reported in changed:
+        previous = select_rows(connection, _PEERS, node=node, id=reported.info.id).scalar()
+        peer = resolve_status(previous, reported)
         values = {"status": peer.status, "confirmed": True, "peer": peer}
         upsert_row(connection, peers, {"node": node, "id": peer.info.id}, values)
         if kind := classify_change(previous, peer):

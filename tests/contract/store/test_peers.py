@@ -168,6 +168,14 @@ async def test_restart_claims_nothing_and_causes_no_event(store):
     assert (await list_kinds(store), await list_event_kinds(store)) == (["joined", "updated"], ["peer.joined"])
 
 
+async def test_dead_peer_does_not_return_as_a_suspicion(store):
+    for status in ("alive", "dead", "suspect", "dead", "suspect"):
+        await store.peers.record("here", [build_peer("a", status=status)])
+    assert await store.peers.list_peers("here") == [build_peer("a", status="dead")]
+    await store.peers.record("here", [build_peer("a")])
+    assert await list_kinds(store) == ["joined", "failed", "returned"]
+
+
 async def test_peer_that_stays_silent_after_a_restart_fails(store, clock):
     await store.peers.record("here", [build_peer("a"), build_peer("ancient", status="left")])
     clock.advance(timedelta(days=4).total_seconds())
