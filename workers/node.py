@@ -60,7 +60,7 @@ from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import format_docs_url, run_api_server
-from workers.process.grpc_server import run_grpc_server
+from workers.process.grpc_server import GrpcServers, run_grpc_server
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import ensure_gossip, is_workflow_running, start_missing_workflows
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
@@ -69,6 +69,7 @@ from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.gateways import NodeGateways, open_node_gateways
+from workers.wiring.network import NetworkService, open_network
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
@@ -144,17 +145,27 @@ async def run_node(
         token = data_directory.read_or_create_token(settings.token_file)
         url = ""
         if role != "worker":
-            services = _create_api_context(settings, adapters, supervisor, connected, token)
+            network = await _start_grpc_services(stack, settings, role, adapters, token)
+            services = _create_api_context(settings, adapters, supervisor, connected, token, network)
             url = await stack.enter_async_context(run_api_server(settings, services))
             stack.enter_context(publish_address(settings.address_file, url))
-            await stack.enter_async_context(
-                run_grpc_server(settings, _create_project_resolver(settings, adapters), token)
-            )
         # Health watches are recovered last: there are many, and they are rarely busy.
         stack.callback(asyncio.create_task(recovery.recover_slowly(watches)).cancel)
         log.info("ready", role=role, url=url, temporal_ui=connected.ui, node=settings.node_name)
         yield RunningNode(url, connected.workflows_url, token)
         log.info("stopping")
+
+
+async def _start_grpc_services(
+    stack: AsyncExitStack, settings: Settings, role: ProcessRole, adapters: NodeAdapters, token: str
+) -> NetworkService | None:
+    """Start the network of a whole node. A process that serves only the API gets only the analysis service."""
+    projects = _create_project_resolver(settings, adapters)
+    if role == "api":
+        await stack.enter_async_context(run_grpc_server(settings, projects, token))
+        return None
+    servers = GrpcServers(settings, projects, token)
+    return await stack.enter_async_context(open_network(settings, adapters.store, servers, utc_now))
 
 
 async def _start_tracing(stack: AsyncExitStack, settings: Settings) -> Sequence[Interceptor]:
@@ -479,6 +490,7 @@ def _create_api_context(
     supervisor: ProviderSupervisor,
     connected: client.TemporalConnection,
     token: str,
+    network: NetworkService | None,
 ) -> ApiContext:
     return ApiContext(
         store=adapters.store,
@@ -494,6 +506,8 @@ def _create_api_context(
         remove_provider=supervisor.remove,
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
+        network=network,
+        membership=network.membership if network else None,
         gateway=_create_composite_gateway(settings, adapters)
         if settings.gateway.enabled or not supervisor.can_own_providers
         else None,

@@ -84,6 +84,11 @@ async def describe_node(
     )
 
 
+def differs_beyond_load(first: NodeInfo, second: NodeInfo) -> bool:
+    """Return whether two descriptions differ in more than their load and free capacity."""
+    return _strip_load(first) != _strip_load(second)
+
+
 def check_node_id(settings: Settings, node_id: str) -> None:
     """Check that `agent.node_id` is empty or equals the ID derived from the node's key.
 
@@ -138,6 +143,11 @@ def _advertise_provider(state: ProviderState, node_host: str, last: Resources | 
         # GPUs are reserved, not measured, so their number does not fluctuate.
         available=Resources(**available, gpu_millis=free.gpu_millis),
     )
+
+
+def _strip_load(info: NodeInfo) -> NodeInfo:
+    providers = tuple(provider.model_copy(update={"available": Resources()}) for provider in info.providers)
+    return info.model_copy(update={"load": NodeLoad(), "providers": providers})
 
 
 @cache

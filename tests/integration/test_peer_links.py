@@ -13,7 +13,16 @@ import grpc
 import psutil
 import pytest
 
-from iarnet.errors import Conflict, Forbidden, IarnetError, InvalidInput, NodeUnreachable, Unauthorized
+from iarnet.errors import (
+    ClockSkew,
+    Conflict,
+    Forbidden,
+    IarnetError,
+    InvalidInput,
+    NodeUnreachable,
+    ProtocolMismatch,
+    Unauthorized,
+)
 from iarnet.network.base import MAX_MESSAGE_BYTES, Link, NodeCredentials
 from iarnet.network.transport import handshake
 from iarnet.network.transport.channels import PEER_SERVICE, open_channel
@@ -239,7 +248,9 @@ async def test_node_outside_any_network(stack: AsyncExitStack, a: Endpoint) -> N
 
 
 async def test_server_without_links(stack: AsyncExitStack, a: Endpoint, b: Endpoint) -> None:
-    await assert_refused(a, await listen(stack, grpc.aio.server(), b.credentials), Conflict, "protocol version")
+    await assert_refused(
+        a, await listen(stack, grpc.aio.server(), b.credentials), ProtocolMismatch, "protocol version"
+    )
 
 
 async def test_revoked_member_in_both_directions(network: Network, a: Endpoint, b: Endpoint) -> None:
@@ -260,8 +271,8 @@ async def test_denied_member_in_both_directions(network: Network, a: Endpoint, b
 
 async def test_clock_skew(start: Start, network: Network, a: Endpoint) -> None:
     ahead = await start(network.add("ahead"), timedelta(hours=1))
-    await assert_refused(ahead, a.address, Conflict, r"clock of ahead is 3\d{3} s ahead of that of a")
-    await assert_refused(a, ahead.address, Conflict, r"clock of a is 3\d{3} s behind")
+    await assert_refused(ahead, a.address, ClockSkew, r"clock of ahead is 3\d{3} s ahead of that of a")
+    await assert_refused(a, ahead.address, ClockSkew, r"clock of a is 3\d{3} s behind")
     await connect(await start(network.add("close"), timedelta(minutes=2)), a)
 
 
@@ -269,7 +280,7 @@ async def test_other_protocol_version(a: Endpoint, b: Endpoint, monkeypatch: pyt
     hello = handshake.create_hello(b"nonce", now())
     hello.protocol_version = 99
     monkeypatch.setattr(handshake, "create_hello", lambda *_: hello)
-    await assert_refused(a, b.address, Conflict, "a uses protocol version 99, but b uses version 1")
+    await assert_refused(a, b.address, ProtocolMismatch, "a uses protocol version 99, but b uses version 1")
 
 
 async def test_own_address(a: Endpoint) -> None:

@@ -2,10 +2,20 @@
 
 from typing import Literal
 
-from iarnet.config.settings import Settings
+from iarnet.config.settings import Settings, get_config_value, list_config_keys
 from iarnet.errors import InvalidConfig
 
 ProcessRole = Literal["node", "api", "worker"]
+
+_NETWORK_KEYS = (
+    "initial_peers",
+    "discovery.",
+    "network.",
+    "gossip.",
+    "agent.node_id",
+    "agent.region",
+    "agent.datacenter",
+)
 
 
 def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
@@ -14,12 +24,14 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
     An API process runs no gateway, and uses no Docker engine unless `docker.host` is set.
 
     Raises:
-        InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared.
+        InvalidConfig: The role is `api` or `worker`, but Temporal or the database is not shared, or a setting of
+            the network of nodes is set.
     """
     if role == "node":
         return settings
     _require(bool(settings.temporal.address), role, "temporal.address", "the shared Temporal server (host:7233)")
     _require(settings.shares_store, role, "database_url", "the shared database (postgresql://…)")
+    _reject_network_settings(settings, role)
     if role == "worker":
         return settings
     return settings.model_copy(
@@ -28,6 +40,20 @@ def apply_process_role(settings: Settings, role: ProcessRole) -> Settings:
             "gateway": settings.gateway.model_copy(update={"enabled": False}),
         }
     )
+
+
+def _reject_network_settings(settings: Settings, role: ProcessRole) -> None:
+    keys = [key for key in list_config_keys() if key.startswith(_NETWORK_KEYS) and key != "discovery.enabled"]
+    if role == "worker":
+        keys.append("grpc.analysis_listen_addr")
+    defaults = Settings(data_dir=settings.data_dir)
+    for key in keys:
+        if get_config_value(settings, key) != get_config_value(defaults, key):
+            raise InvalidConfig(
+                f"`{key}` has no effect in `iarnet {role}`, which does not connect to other nodes.",
+                where=key,
+                hint="Remove the setting, or run a complete node with `iarnet up`.",
+            )
 
 
 def _require(condition: bool, role: ProcessRole, key: str, hint: str) -> None:

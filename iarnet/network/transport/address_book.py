@@ -27,7 +27,7 @@ _MIN_GAP_S = 0.5
 
 @dataclass(frozen=True)
 class Source:
-    """Who named an address: a caller's IP address, a peer's `host:port`, or discovery."""
+    """The origin of an address: a caller's IP address, a peer's `host:port`, or discovery."""
 
     kind: SourceKind
     name: str = ""

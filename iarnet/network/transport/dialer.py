@@ -9,7 +9,7 @@ from datetime import datetime
 
 import grpc
 
-from iarnet.errors import Conflict, Forbidden, IarnetError, Unauthorized
+from iarnet.errors import Forbidden, IarnetError, ProtocolMismatch, Unauthorized
 from iarnet.network.base import NodeCredentials
 from iarnet.network.transport import handshake
 from iarnet.network.transport.channels import PEER_SERVICE, create_unreachable_error, open_channel
@@ -100,7 +100,7 @@ class GrpcDialer:
             )
         if failure.code() == grpc.StatusCode.UNIMPLEMENTED:
             message = f"The node at {address} uses another protocol version: it does not serve {PEER_SERVICE}."
-            return Conflict(message, where=address, hint="Install the same release of IARNet on both nodes.")
+            return ProtocolMismatch(message, where=address, hint="Install the same release of IARNet on both nodes.")
         if problem := self._find_certificate_problem():
             message = f"Cannot connect to {address} with this node's certificate: {problem.message}"
             return Unauthorized(message, where=address, hint=problem.hint)

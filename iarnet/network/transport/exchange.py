@@ -19,6 +19,7 @@ from iarnet.errors import Conflict, IarnetError, NodeUnreachable, NotFound
 from iarnet.models.network import NodeInfo, Peer, PeerStatus
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses
 from iarnet.network.base import PeerSink
+from iarnet.network.description import differs_beyond_load
 from iarnet.network.transport.address_book import DEAD_PEER_RETENTION_S, MAX_PEERS, AddressBook, Contact, Source
 from iarnet.network.transport.exchange_client import ExchangeClient, ExchangeResult
 from iarnet.network.transport.handshake import create_same_identity_error
@@ -101,7 +102,7 @@ class PlaintextExchange:
 
     def publish(self, info: NodeInfo) -> None:
         """Advertise this node's description. A change of anything but the load is spread at once."""
-        is_news = info.address != self._own.address or _strip_measurements(info) != _strip_measurements(self._own)
+        is_news = differs_beyond_load(info, self._own)
         self._own = info
         if is_news:
             self._start_round()
@@ -142,7 +143,9 @@ class PlaintextExchange:
             self._learn(addresses, Source("caller", host), allow_loopback=is_loopback(host))
         if contact is None or known is None:
             self._note_caller(caller.model_copy(update={"address": "".join(addresses)}), host)
-        elif contact.failures or _strip_measurements(known.info) != _strip_measurements(caller):
+        elif contact.failures or differs_beyond_load(
+            known.info, caller.model_copy(update={"address": contact.address})
+        ):
             self._book.schedule(contact, time.monotonic())
             self._has_work.set()
         return self._own
@@ -178,9 +181,10 @@ class PlaintextExchange:
 
     async def _exchange(self, contact: Contact) -> str:
         """Exchange with an address, record the result, and return the ID of the node that answered."""
+        others = [address for address in self._list_known_addresses() if address != contact.address]
         try:
             result = await self._client.exchange(
-                contact.address, self._own, self._list_known_addresses(), allow_loopback=contact.allow_loopback
+                contact.address, self._own, others, allow_loopback=contact.allow_loopback
             )
             self._accept(contact, result)
         except IarnetError:
@@ -296,9 +300,3 @@ class PlaintextExchange:
                 self._unrecorded |= node_ids
                 self._has_changes.set()
                 raise
-
-
-def _strip_measurements(info: NodeInfo) -> object:
-    """Return the parts of a description whose change is news."""
-    excluded = {"address": True, "load": True, "providers": {"__all__": {"available"}}}
-    return info.model_dump(exclude=excluded)  # type: ignore[arg-type]

@@ -7,13 +7,14 @@ the middle cannot pass on such a proof, because the responder takes the ID from 
 
 from datetime import datetime
 
-from iarnet.errors import Conflict, IarnetError
+from iarnet.errors import ClockSkew, Conflict, IarnetError, ProtocolMismatch
 from iarnet.models.network import PROTOCOL_VERSION, Member
 from iarnet.network.base import NodeCredentials
+from iarnet.network.membership.certificates import BACKDATE
 from iarnet.rpc.peer_pb2 import Hello, Welcome
 
-MAX_CLOCK_SKEW_S = 300
-"""The largest difference between two members' clocks. Beyond it, they would disagree on what has expired."""
+MAX_CLOCK_SKEW_S = int(BACKDATE.total_seconds())
+"""The largest difference between two members' clocks. Beyond it, one would reject the other's new certificates."""
 
 CLOCK_HINT = "Synchronize the clocks of both machines, for example with NTP."
 
@@ -34,7 +35,7 @@ def answer_hello(hello: Hello, *, caller: Member, credentials: NodeCredentials, 
         raise create_same_identity_error(caller.name)
     if abs(skew_s := hello.time - now.timestamp()) > MAX_CLOCK_SKEW_S:
         direction = "ahead of" if skew_s > 0 else "behind"
-        raise Conflict(
+        raise ClockSkew(
             f"Clock skew: the clock of {caller.name} is {abs(skew_s):.0f} s {direction} that of "
             f"{credentials.member.name}, and at most {MAX_CLOCK_SKEW_S} s are allowed.",
             where=caller.name,
@@ -50,7 +51,7 @@ def verify_welcome(welcome: Welcome, hello: Hello, credentials: NodeCredentials)
     Raises:
         Unauthorized: The proof is wrong, or the certificate is foreign, expired or revoked.
         Forbidden: The allow and deny lists exclude the member.
-        Conflict: The protocol versions differ.
+        ProtocolMismatch: The protocol versions differ.
     """
     challenge = _format_challenge(hello.nonce, credentials.member)
     responder = credentials.verify(welcome.certificate, challenge, welcome.signature)
@@ -69,7 +70,7 @@ def create_same_identity_error(name: str) -> IarnetError:
 
 def _check_version(version: int, other_name: str, own_name: str) -> None:
     if version != PROTOCOL_VERSION:
-        raise Conflict(
+        raise ProtocolMismatch(
             f"{other_name} uses protocol version {version}, but {own_name} uses version {PROTOCOL_VERSION}.",
             where=other_name,
             hint="Install the same release of IARNet on both nodes.",

@@ -29,7 +29,7 @@ log = structlog.get_logger()
 
 
 class FrameStream(Protocol):
-    """What a client's call and a server's context have in common."""
+    """The methods that a client's call and a server's context share."""
 
     async def read(self) -> Any:
         """Return the next `Frame`, or `grpc.aio.EOF`."""

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from iarnet.config.sections import DockerSettings, TemporalSettings
-from iarnet.config.settings import Settings
+from iarnet.config.settings import Settings, load_settings
 from iarnet.errors import InvalidConfig
 from workers.process import node_mode, roles
 from workers.process.roles import ProcessRole
@@ -33,6 +33,20 @@ def test_rejects_role_without_shared_servers(role: ProcessRole, tmp_path: Path) 
             roles.apply_process_role(unshared, role)
         assert raised.value.where == where
         assert where in raised.value.hint
+
+
+@pytest.mark.parametrize("role", ["api", "worker"])
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [("initial_peers", "a:1"), ("network.join_token", "t"), ("discovery.method", "consul"), ("gossip.fanout", "4")],
+)
+def test_only_a_full_node_accepts_network_settings(role: ProcessRole, key: str, value: str, tmp_path: Path) -> None:
+    flags = {"data_dir": str(tmp_path), "database_url": SHARED, "temporal.address": "temporal:7233", key: value}
+    configured = load_settings(None, {}, flags, cwd=tmp_path).settings
+    assert roles.apply_process_role(configured, "node") == configured
+    with pytest.raises(InvalidConfig, match="has no effect") as raised:
+        roles.apply_process_role(configured, role)
+    assert raised.value.where == key
 
 
 def test_full_node_needs_no_shared_servers(tmp_path: Path) -> None:
