@@ -1,4 +1,4 @@
-"""What an admin node does with the CA's key: join tokens, registration, renewal and revocation.
+"""The CA of an admin node: join tokens, registration, renewal and revocation.
 
 All methods are synchronous, so that two registrations cannot both take a token's last use or the same name.
 """
@@ -98,7 +98,7 @@ class Issuer:
         self._files.update_enrollment(tokens=tokens)
 
     def describe_authority(self) -> AuthorityResponse:
-        """Return what a caller needs to verify this node."""
+        """Return the CA's certificate and this node's ID and time."""
         return AuthorityResponse(
             time=self._clock(), authority=self._authority.certificate, node_id=self._credentials.member.id
         )

@@ -1,4 +1,4 @@
-"""What a member knows about the other members, from gossip and from its own records."""
+"""Names, roles and addresses of the other members, from gossip and from this node's records."""
 
 from collections.abc import Callable, Sequence
 from itertools import islice

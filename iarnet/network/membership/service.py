@@ -62,7 +62,7 @@ log = structlog.get_logger()
 
 
 class NetworkHooks(Protocol):
-    """What the membership needs from the running network."""
+    """The parts of the running network that the membership uses."""
 
     @property
     def advertised_address(self) -> str:
@@ -72,7 +72,7 @@ class NetworkHooks(Protocol):
         """Return the peers that gossip knows, without this node."""
 
     def list_problems(self) -> Sequence[IarnetError]:
-        """Return what keeps the network from working, such as a peer port that is in use."""
+        """Return the network's own problems, such as a peer port that is in use."""
 
     async def apply_membership(self) -> None:
         """Act on the current credentials, revocations, lists, addresses and remote-access switch. Never raises.
@@ -253,7 +253,7 @@ class Membership:
                     await listener.aclose()
                 raise
             await self._become_member(listener)
-        self._record_event("network_created", "Created a network.", actor)
+        self._record_event("network.created", "Created a network.", actor)
 
     async def join(self, token: str, *, timeout_s: float, actor: str = SYSTEM_ACTOR) -> None:
         """Redeem a token, then wait up to `timeout_s` seconds for a link to a member.
@@ -305,7 +305,7 @@ class Membership:
             self._failures.clear()
             await self._close_listener()
             await self._notify()
-        self._record_event("network_left", "Left the network.", actor)
+        self._record_event("network.left", "Left the network.", actor)
 
     async def renew(self, *, actor: str = SYSTEM_ACTOR) -> None:
         """Get a new certificate now, from this node's own CA key or from any admin node.
@@ -333,7 +333,7 @@ class Membership:
             )
         created = issuer.create_token(str(parse_peer_address(self.join_address)), ttl=ttl, uses=uses, admin=admin)
         message = f"Created {'admin ' if admin else ''}join token {created.id} for {uses} node(s)."
-        self._record_event("join_token_created", message, actor)
+        self._record_event("network.token_created", message, actor)
         return created
 
     def list_tokens(self) -> list[JoinTokenInfo]:
@@ -343,13 +343,13 @@ class Membership:
     def delete_token(self, token_id: str, *, actor: str = SYSTEM_ACTOR) -> None:
         """Invalidate a token. Raises `NotFound`, or like `list_tokens`."""
         self._require_issuer().delete_token(token_id)
-        self._record_event("join_token_deleted", f"Deleted join token {token_id}.", actor)
+        self._record_event("network.token_deleted", f"Deleted join token {token_id}.", actor)
 
     async def revoke(self, node: str, *, actor: str = SYSTEM_ACTOR) -> RevokedNode:
         """Revoke a member by name or ID. Raises like `Issuer.revoke` and `list_tokens`."""
         revoked = self._require_issuer().revoke(node)
         await self._notify()
-        self._record_event("node_revoked", f"Revoked {revoked.name or 'a node'} ({revoked.id}).", actor)
+        self._record_event("network.node_revoked", f"Revoked {revoked.name or 'a node'} ({revoked.id}).", actor)
         return revoked
 
     async def change_list(
@@ -375,16 +375,18 @@ class Membership:
         for nodes, verb in ((remove, "Removed {} from"), (add, "Added {} to")):
             if nodes:
                 message = f"{verb.format(', '.join(nodes))} the {list_name} list."
-                self._record_event("access_list_changed", message, actor)
+                self._record_event("network.access_list_changed", message, actor)
 
     async def set_remote_access(self, is_allowed: bool, *, actor: str = SYSTEM_ACTOR) -> None:
         """Switch remote access on or off."""
         changes = self._files.state.policy_changes
         await self._change_policy(changes.model_copy(update={"allow_remote_access": is_allowed}))
-        self._record_event("remote_access_changed", f"Turned remote access {'on' if is_allowed else 'off'}.", actor)
+        self._record_event(
+            "network.remote_access_changed", f"Turned remote access {'on' if is_allowed else 'off'}.", actor
+        )
 
     def _record_event(self, kind: str, message: str, actor: str = SYSTEM_ACTOR) -> None:
-        log.info(kind.replace("_", " "), detail=message, actor=actor)
+        log.info("membership changed", kind=kind, detail=message, actor=actor)
         self._on_event(kind, message, actor)
 
     def _load_member(self) -> _Member:
@@ -413,7 +415,7 @@ class Membership:
                 directory,
                 lifetime=self._lifetime,
                 clock=self._clock,
-                on_registered=partial(self._record_event, "node_registered"),
+                on_registered=partial(self._record_event, "network.node_registered"),
             )
         return _Member(credentials, directory, issuer)
 
@@ -499,7 +501,7 @@ class Membership:
         self._files.update(enrollment=enrollment, spent_tokens=self._add_spent_token(text))
         await self._become_member()
         role = "an admin node" if response.authority_key else "a member"
-        self._record_event("network_joined", f"Joined a network as {role}, at {token.address}.", actor)
+        self._record_event("network.joined", f"Joined a network as {role}, at {token.address}.", actor)
 
     async def _create_client(self) -> "JoinClient":
         # Imported in a thread and on demand: httpx is slow to import, and most starts need no certificate.
@@ -552,7 +554,7 @@ class Membership:
         self._failures.pop("renewal", None)
         await self._notify()
         expiry = format_time(credentials.member.expires_at)
-        self._record_event("network_certificate_renewed", f"Renewed the certificate until {expiry}.", actor)
+        self._record_event("network.certificate_renewed", f"Renewed the certificate until {expiry}.", actor)
 
     async def _renew_at_admin_node(self, member: _Member) -> None:
         credentials, client = member.credentials, await self._create_client()
@@ -578,7 +580,7 @@ class Membership:
         self._files.update_enrollment(
             certificate=response.certificate,
             seed_addresses=tuple(seeds),
-            admin_addresses=response.admin_addresses | enrollment.admin_addresses,
+            admin_addresses=enrollment.admin_addresses | response.admin_addresses,
         )
         credentials.replace_certificate(response.certificate)
         if self._listener:

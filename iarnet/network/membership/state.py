@@ -34,7 +34,7 @@ class TokenRecord(Value):
 
 
 class Enrollment(Value):
-    """What a member knows about its network. Certificates are DER.
+    """A member's records of its network. Certificates are DER.
 
     Attributes:
         authority_key: The CA's key as PEM; empty unless this is an admin node.
