@@ -8,6 +8,7 @@ from iarnet.gossip.detector import FailureDetector
 from iarnet.gossip.messages import (
     Ack,
     Buckets,
+    Close,
     Effect,
     Entry,
     Goodbye,
@@ -61,6 +62,9 @@ class GossipCore:
 
     def take_effects(self) -> list[Effect]:
         """Return what the inputs since the last call require."""
+        while self.overlay.closed:
+            node_id, is_orderly = self.overlay.closed.pop()
+            self.detector.handle_closed_link(node_id, is_orderly=is_orderly or self.publisher.has_left)
         self._publish()
         if self._needs_links and not self.publisher.has_left:
             self._needs_links = False
@@ -125,15 +129,12 @@ class GossipCore:
     def lose_link(self, link: int) -> None:
         """Note that a link closed."""
         if neighbor := self.overlay.links.get(link):
-            self.overlay.remove(neighbor)
-            if not self.publisher.has_left:
-                self.detector.handle_lost_link(neighbor.peer_id)
+            self.overlay.remove(neighbor, is_orderly=False)
 
     def close_link(self, link: int, reason: str) -> None:
         """Close a link whose peer misbehaved or is no longer admitted."""
         if neighbor := self.overlay.links.get(link):
             self.overlay.close(neighbor, reason, is_orderly=False)
-            self.detector.handle_lost_link(neighbor.peer_id)
 
     def wants_entry(self, node_id: str, version: int, digest: int) -> bool:
         """Return whether an entry is newer than the stored one, within its lifetime and within the limits."""
@@ -202,7 +203,8 @@ class GossipCore:
             case Hello() if neighbor.incarnation is None:
                 self._greet(neighbor, message)
             case Goodbye():
-                self.overlay.close(neighbor, "", is_orderly=False)
+                self.context.effects.append(Close(link, ""))
+                self.overlay.remove(neighbor, is_orderly=True)
 
     def _run_round(self) -> None:
         context, preset, publisher = self.context, self.context.preset, self.publisher

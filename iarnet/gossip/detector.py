@@ -54,6 +54,7 @@ class _Probe:
     deadline: float
     requester: Neighbor | None = None
     challenge: int = 0
+    is_rerouted: bool = False
     paths: dict[str, float | None] = field(default_factory=dict)
 
 
@@ -88,7 +89,6 @@ class FailureDetector:
         for neighbor in [n for n in overlay.links.values() if n.unanswered_since is not None]:
             if context.now - (neighbor.unanswered_since or 0.0) >= preset.timeout_s:
                 overlay.close(neighbor, f"no answer within {preset.timeout_s:g} s", is_orderly=False)
-                self.handle_lost_link(neighbor.peer_id)
             else:
                 self.ping_link(neighbor)
         if context.now >= self._routine_at:
@@ -178,9 +178,20 @@ class FailureDetector:
                     del probe.paths[node_id]
             self._check_paths(probe)
 
-    def handle_lost_link(self, node_id: str) -> None:
-        """Probe a peer whose last link closed unexpectedly."""
-        if node_id not in self._overlay.by_peer:
+    def handle_closed_link(self, node_id: str, *, is_orderly: bool) -> None:
+        """Reroute the probes that may have used a link, and probe a peer whose last link closed unexpectedly."""
+        record = self._table.get(node_id)
+        for probe in [probe for probe in self._probes.values() if probe.paths.get(node_id) is not None]:
+            del probe.paths[node_id]
+            if is_orderly and probe.purpose == "routine" and probe.record is record:
+                del self._probes[probe.nonce]
+                continue
+            # Only once, because a peer that refuses this node accepts each link and then closes it.
+            if record and not probe.is_rerouted:
+                probe.is_rerouted = True
+                self._open_path(probe, record)
+            self._check_paths(probe)
+        if not is_orderly and node_id not in self._overlay.by_peer:
             self._probe_once(node_id, "routine")
 
     def handle_ack(self, neighbor: Neighbor, ack: Ack) -> None:
@@ -316,7 +327,7 @@ class FailureDetector:
         if record.entry.claim.version != probe.version:
             # The peer published during the probe. It may have stopped since, and no one else may be watching.
             if probe.purpose != "verdict":
-                self.handle_lost_link(record.node_id)
+                self._probe_once(record.node_id, probe.purpose)
             return
         helpers = [self._overlay.find(node_id) for node_id in probe.paths if node_id != record.node_id]
         if probe.purpose == "routine" and any(n and n.unanswered_since is not None for n in helpers):

@@ -17,6 +17,7 @@ _MAX_BACKOFFS = 4096
 _MAX_ATTEMPTS = 16
 _MAX_PROVEN_LINKS = 2
 _CANDIDATES = 32
+_NO_ATTEMPTS = 0, float("-inf")
 
 
 @dataclass(slots=True, eq=False)
@@ -50,6 +51,7 @@ class Overlay:
     Attributes:
         dialing: The ID that is expected at each address being dialed, or empty for a seed.
         seeds: The ID that was found at each configured or discovered address, or empty.
+        closed: The peers of recently closed links, and whether each close was orderly. The caller drains it.
     """
 
     def __init__(self, context: Context, table: Table) -> None:
@@ -59,6 +61,7 @@ class Overlay:
         self.by_peer: dict[str, list[Neighbor]] = {}
         self.dialing: dict[str, str] = {}
         self.seeds: dict[str, str] = {}
+        self.closed: list[tuple[str, bool]] = []
         self._attempts: dict[str, tuple[int, float]] = {}
 
     def send(self, neighbor: Neighbor, message: Message) -> None:
@@ -100,8 +103,9 @@ class Overlay:
         self._table.changed[peer_id] = None
         return neighbor
 
-    def remove(self, neighbor: Neighbor) -> None:
+    def remove(self, neighbor: Neighbor, *, is_orderly: bool) -> None:
         """Forget a closed link."""
+        self.closed.append((neighbor.peer_id, is_orderly))
         del self.links[neighbor.link]
         self.by_peer[neighbor.peer_id].remove(neighbor)
         if not self.by_peer[neighbor.peer_id]:
@@ -114,11 +118,11 @@ class Overlay:
             self._attempts.pop(neighbor.address, None)
 
     def close(self, neighbor: Neighbor, reason: str, *, is_orderly: bool = True) -> None:
-        """Close a link. Unless the close is orderly, the other end probes this node."""
+        """Close a link. Unless the close is orderly, both ends probe each other."""
         if is_orderly:
             self.send(neighbor, Goodbye())
         self._context.effects.append(Close(neighbor.link, reason))
-        self.remove(neighbor)
+        self.remove(neighbor, is_orderly=is_orderly)
 
     def close_duplicate(self, neighbor: Neighbor) -> None:
         """Close one of two links to the same process. Only a dialer closes, and of two dialers the greater ID."""
@@ -152,15 +156,7 @@ class Overlay:
         """Dial seeds that lead to no live peer, and random live peers until there are enough outbound links."""
         context, preset, table = self._context, self._context.preset, self._table
         outbound = sum(bool(n.address) for n in self.links.values())
-        for address in sorted(self.seeds, key=lambda seed: self._attempts.get(seed, (0, float("-inf")))[1]):
-            peer_id = self.seeds[address]
-            is_needed = not table.is_live(peer_id) or not outbound
-            if (
-                is_needed
-                and peer_id not in self.by_peer
-                and sum(not i for i in self.dialing.values()) < _MAX_SEED_DIALS
-            ):
-                self._dial(address, "", preset.max_backoff_s)
+        self._dial_seeds(is_isolated=not outbound)
         missing = preset.outbound_links - outbound - sum(map(table.is_live, self.dialing.values()))
         if missing <= 0 or len(self.by_peer) >= len(table.live) - 1 + len(table.absent):
             return
@@ -208,6 +204,18 @@ class Overlay:
         usable.sort(key=lambda n: (not n.is_proven, n.peer_id not in current, n.is_overflow))
         return tuple(sorted(list(dict.fromkeys(n.peer_id for n in usable))[:MAX_RELAYS]))
 
+    def _dial_seeds(self, *, is_isolated: bool) -> None:
+        # The first seeds are usually the configured ones. They do not wait behind a flood of later ones.
+        seeds = list(self.seeds)
+        first, rest = seeds[:_MAX_SEED_DIALS], seeds[_MAX_SEED_DIALS:]
+        rest.sort(key=lambda seed: self._attempts.get(seed, _NO_ATTEMPTS)[1])
+        for address in first + rest:
+            if address not in first and sum(not i for i in self.dialing.values()) >= 2 * _MAX_SEED_DIALS:
+                return
+            peer_id = self.seeds[address]
+            if (is_isolated or not self._table.is_live(peer_id)) and peer_id not in self.by_peer:
+                self._dial(address, "", self._context.preset.max_backoff_s)
+
     def _dial_unlinked(self, node_id: str, max_backoff_s: float) -> bool:
         if node_id in self.by_peer or node_id == self._context.node_id or node_id in self.dialing.values():
             return False
@@ -218,7 +226,7 @@ class Overlay:
         context = self._context
         if address in self.dialing:
             return True
-        attempts, attempted_at = self._attempts.get(address, (0, float("-inf")))
+        attempts, attempted_at = self._attempts.get(address, _NO_ATTEMPTS)
         backoff_s = min(max_backoff_s, context.preset.probe_interval_s * 2 ** (attempts - 1))
         if context.now < attempted_at + backoff_s or len(self.dialing) >= MAX_DIALS:
             return False

@@ -60,8 +60,8 @@ class Publisher:
             self._version, self.is_pending = 0, True
         if age_s > context.preset.entry_lifetime_s / 2:
             self.is_pending = True
-        if self.clone and not self.is_standby and context.now >= self._clone_until:
-            self.clone, self.is_pending = None, True
+        if self.clone and context.now >= self._clone_until:
+            self.clone, self.is_standby, self.is_pending = None, False, True
 
     def take_entry(self) -> Entry | None:
         """Sign and return a new entry if one is needed and the rate limit allows it. Leaving is never delayed."""

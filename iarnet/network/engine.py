@@ -156,7 +156,7 @@ class GossipEngine:
         for number, link in self._links.items():
             link.close("the node is stopping")
             if neighbor := self._core.overlay.links.get(number):
-                self._core.overlay.remove(neighbor)
+                self._core.overlay.remove(neighbor, is_orderly=True)
         self._core.overlay.dialing.clear()
 
     def _advance(self) -> None:
@@ -214,7 +214,7 @@ class GossipEngine:
         try:
             async with asyncio.timeout(self._preset.timeout_s):
                 link = await self._dialer.dial(str(parse_peer_address(address)))
-        except (IarnetError, OSError) as error:
+        except Exception as error:  # no address that a member advertises may stop the engine
             self._advance()
             self._report_dial_error(address, error)
             self._core.fail_dial(address)
@@ -223,7 +223,7 @@ class GossipEngine:
             self._dial_errors.pop(address, None)
             await self._use_link(link, address)
 
-    def _report_dial_error(self, address: str, error: IarnetError | OSError) -> None:
+    def _report_dial_error(self, address: str, error: Exception) -> None:
         overlay = self._core.overlay
         refusal = error if isinstance(error, IarnetError) and not isinstance(error, NodeUnreachable) else None
         node_id = overlay.dialing.get(address) or overlay.seeds.get(address, "")
@@ -269,9 +269,9 @@ class GossipEngine:
             try:
                 if error := self._gate.receive(number, data):
                     log.warning("gossip rejected", peer=link.peer.name, error=error.message, hint=error.hint)
-            except (IarnetError, OSError) as failure:
-                # Storing a revocation list can fail. Anti-entropy delivers it again.
-                log.warning("gossip not processed", peer=link.peer.name, error=str(failure))
+            except Exception:
+                # No message may stop the engine. Storing a revocation list can fail, and anti-entropy repeats it.
+                log.exception("gossip not processed", peer=link.peer.name)
             self._apply_effects()
 
     async def _write_peers(self) -> None:

@@ -23,12 +23,15 @@ from iarnet.network.gossip_codec import (
 QUARANTINE_S = 60.0
 """How long a member that sent a forged or malformed message gets no link."""
 
+# Longer than the pause between two dials of a peer, so that a lasting refusal stays visible.
+_REFUSAL_LIFETIME_S = 900.0
+
 
 class GossipGate:
     """Admits links and verifies messages for `core`. Other inputs, and all effects, use `core` directly.
 
     Attributes:
-        refusals: Why this node and a peer have no link, by node ID. A new link removes the item.
+        refusals: Why this node and a peer have no link, by node ID. An item ends with a new link, or by age.
     """
 
     def __init__(
@@ -49,6 +52,7 @@ class GossipGate:
         self._quarantine: dict[str, float] = {}
         self._admission_at = now + preset.timeout_s
         self.refusals: dict[str, IarnetError] = {}
+        self._refused_at: dict[str, float] = {}
         member = credentials.member
         context = Context(member.id, preset, rng, self._notary, now, wall_offset_s)
         self.core = GossipCore(context, NodeInfo(id=member.id, name=member.name, mode=find_mode(member)), table)
@@ -96,7 +100,7 @@ class GossipGate:
     def record_refusal(self, node_id: str, error: IarnetError) -> None:
         """Remember why a known peer has no link."""
         if self.core.table.get(node_id) and node_id != self.core.context.node_id:
-            self.refusals[node_id] = error
+            self.refusals[node_id], self._refused_at[node_id] = error, self.core.context.now
             self.core.table.changed[node_id] = None
 
     def receive(self, link: int, data: bytes) -> IarnetError | None:
@@ -161,7 +165,10 @@ class GossipGate:
     def _check_admission(self) -> None:
         core = self.core
         self._quarantine = {i: until for i, until in self._quarantine.items() if until > core.context.now}
-        self.refusals = {i: error for i, error in self.refusals.items() if core.table.get(i)}
+        for node_id in [i for i, time in self._refused_at.items() if core.context.now - time > _REFUSAL_LIFETIME_S]:
+            del self._refused_at[node_id]
+            self.refusals.pop(node_id, None)
+            core.table.changed[node_id] = None
         self._link_certificates = {link: self._link_certificates[link] for link in core.overlay.links}
         for link, neighbor in list(core.overlay.links.items()):
             if error := self._find_refusal(neighbor.peer_id, self._link_certificates[link]):
