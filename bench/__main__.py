@@ -15,6 +15,8 @@ from bench import (
     deploy_time,
     gateway_failures,
     gateway_scale,
+    gossip_scale,
+    gossip_serf,
     idle_connections,
     instance_restart,
     many_apps,
@@ -49,6 +51,8 @@ BENCHMARKS: dict[str, Benchmark] = {
     "many_apps": many_apps.run,
     "noop_import": noop_import.run,
     "instance_restart": instance_restart.run,
+    "gossip_scale": gossip_scale.run,
+    "gossip_serf": gossip_serf.run,
 }
 
 
