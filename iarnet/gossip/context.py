@@ -1,4 +1,4 @@
-"""What the parts of the core share: parameters, the current time, randomness and pending effects."""
+"""The state that the parts of the core share: parameters, the current time, randomness and pending effects."""
 
 from dataclasses import dataclass, field
 from random import Random

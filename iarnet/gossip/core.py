@@ -61,7 +61,7 @@ class GossipCore:
         self._publish()
 
     def take_effects(self) -> list[Effect]:
-        """Return what the inputs since the last call require."""
+        """Return the effects of the inputs since the last call."""
         while self.overlay.closed:
             node_id, is_orderly = self.overlay.closed.pop()
             self.detector.handle_closed_link(node_id, is_orderly=is_orderly or self.publisher.has_left)

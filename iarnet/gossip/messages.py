@@ -10,7 +10,7 @@ MAX_REPLACED = 8
 
 
 class Stamp(NamedTuple):
-    """What a node knows about one entry. Of two stamps with one `node_id`, the greater has something new."""
+    """A short form of one record. Of two stamps with one `node_id`, the greater has something new."""
 
     node_id: str
     version: int = 0
@@ -20,7 +20,7 @@ class Stamp(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """What a node states about itself.
+    """A node's statement about itself.
 
     Attributes:
         version: Milliseconds since the Unix epoch, or more if that is needed to exceed the previous version.

@@ -19,7 +19,7 @@ _STAMP_BYTES = 72
 
 @dataclass(slots=True)
 class _Backlog:
-    """What a neighbor has yet to be sent. It holds IDs, so it cannot outgrow the table and never sends stale data."""
+    """The records that a neighbor is owed. It holds IDs, so it cannot outgrow the table or send stale data."""
 
     offers: dict[str, None] = field(default_factory=dict)
     updates: dict[str, Stamp] = field(default_factory=dict)
