@@ -52,7 +52,7 @@ async def open_network(
     check_static_addresses(settings)
     async with AsyncExitStack() as stack:
         sink = await stack.enter_async_context(open_peer_sink(store.peers, settings.node_name))
-        membership = await stack.enter_async_context(open_membership(settings, clock))
+        membership = await stack.enter_async_context(open_membership(settings, clock, store.events))
         check_node_id(settings, membership.node_id)
         service = membership.hooks = NetworkService(settings, store, sink, membership, servers, clock)
         if settings.analysis_address:
