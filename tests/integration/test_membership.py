@@ -393,6 +393,16 @@ async def test_last_admin_must_confirm_leaving(site: Site, founder: Node) -> Non
     await admin.membership.leave(force=True)
 
 
+async def test_node_that_cannot_record_its_departure_stays_a_member(site: Site, founder: Node) -> None:
+    (obstacle := founder.directory / "membership.json.new").mkdir()
+    credentials = founder.credentials
+    with pytest.raises(StoreUnavailable):
+        await founder.membership.leave(force=True)
+    assert founder.credentials is not credentials
+    obstacle.rmdir()
+    await site.start_member("b", founder)
+
+
 async def test_runtime_changes_override_settings_until_they_agree(site: Site) -> None:
     node = await site.start_founder(deny=("b", "c"))
     await node.membership.change_list("deny", add=["d"], remove=["b"])

@@ -1,21 +1,26 @@
-"""Node keys, node IDs, and the X.509 certificates of a network's certificate authority (CA) and its members."""
+"""Node keys, node IDs, and the X.509 certificates of a network's certificate authority (CA) and its members.
+
+`x509` is imported on demand: it is slow to import, and a node that is not a member starts without it.
+"""
 
 import hashlib
 import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
 
-from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from iarnet.errors import Unauthorized
 from iarnet.models.network import Member
 from iarnet.network.base import PEER_SERVER_NAME
+
+if TYPE_CHECKING:
+    from cryptography import x509
 
 PrivateKey = ec.EllipticCurvePrivateKey
 PublicKey = ec.EllipticCurvePublicKey
@@ -55,13 +60,15 @@ class Authority:
 
     def issue(self, public_key: PublicKey, name: str, *, admin: bool, now: datetime, lifetime: timedelta) -> bytes:
         """Sign a member's certificate, for TLS clients and servers, and return it as DER."""
+        from cryptography import x509
+
         node_id = derive_node_id(public_key)
         subject = [
-            x509.NameAttribute(NameOID.ORGANIZATIONAL_UNIT_NAME, _ADMIN_UNIT if admin else _MEMBER_UNIT),
-            x509.NameAttribute(NameOID.COMMON_NAME, name),
+            x509.NameAttribute(x509.NameOID.ORGANIZATIONAL_UNIT_NAME, _ADMIN_UNIT if admin else _MEMBER_UNIT),
+            x509.NameAttribute(x509.NameOID.COMMON_NAME, name),
         ]
         names = [x509.DNSName(format_server_name(node_id)), x509.DNSName(PEER_SERVER_NAME)]
-        purposes = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
+        purposes = [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]
         return (
             _start_certificate(public_key, now, lifetime)
             .subject_name(x509.Name(subject))
@@ -77,9 +84,11 @@ class Authority:
 
 def create_authority(now: datetime) -> Authority:
     """Create the CA of a new network."""
+    from cryptography import x509
+
     key = generate_key()
     label = f"IARNet {derive_node_id(key.public_key())[:13]}"
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, label)])
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, label)])
     certificate = (
         _start_certificate(key.public_key(), now, _AUTHORITY_LIFETIME)
         .subject_name(name)
@@ -106,12 +115,14 @@ def read_member_certificate(certificate: bytes, authority: bytes) -> MemberCerti
     Raises:
         Unauthorized: The certificate is malformed, belongs to another network, or is not a member's.
     """
+    from cryptography import x509
+
     try:
         parsed = x509.load_der_x509_certificate(certificate)
         parsed.verify_directly_issued_by(x509.load_der_x509_certificate(authority))
         public_key = _require_p256(parsed.public_key())
-        (name,) = parsed.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
-        (unit,) = parsed.subject.get_attributes_for_oid(NameOID.ORGANIZATIONAL_UNIT_NAME)
+        (name,) = parsed.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+        (unit,) = parsed.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATIONAL_UNIT_NAME)
     except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.InvalidVersion) as error:
         raise Unauthorized(
             "The certificate was not issued to a member of this network.",
@@ -166,6 +177,8 @@ def is_signed_by(public_key: PublicKey, data: bytes, signature: bytes) -> bool:
 
 def read_public_key(certificate: bytes) -> PublicKey:
     """Return the key in a DER certificate. Raises `ValueError`."""
+    from cryptography import x509
+
     return _require_p256(x509.load_der_x509_certificate(certificate).public_key())
 
 
@@ -200,6 +213,8 @@ def decode_private_key(pem: bytes) -> PrivateKey:
 
 def convert_to_pem(certificate: bytes) -> bytes:
     """Convert a DER certificate to PEM."""
+    from cryptography import x509
+
     return x509.load_der_x509_certificate(certificate).public_bytes(Encoding.PEM)
 
 
@@ -209,7 +224,9 @@ def _require_p256(key: object) -> PublicKey:
     return key
 
 
-def _start_certificate(public_key: PublicKey, now: datetime, lifetime: timedelta) -> x509.CertificateBuilder:
+def _start_certificate(public_key: PublicKey, now: datetime, lifetime: timedelta) -> "x509.CertificateBuilder":
+    from cryptography import x509
+
     return (
         x509.CertificateBuilder()
         .public_key(public_key)
@@ -219,7 +236,9 @@ def _start_certificate(public_key: PublicKey, now: datetime, lifetime: timedelta
     )
 
 
-def _key_usage(*, is_authority: bool) -> x509.KeyUsage:
+def _key_usage(*, is_authority: bool) -> "x509.KeyUsage":
+    from cryptography import x509
+
     return x509.KeyUsage(
         digital_signature=True,
         key_cert_sign=is_authority,

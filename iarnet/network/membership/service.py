@@ -1,15 +1,12 @@
 """A node's membership: creating, joining and leaving a network, and keeping the certificate current."""
 
 import asyncio
-import hashlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import partial
-from itertools import islice
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
 
 import structlog
 
@@ -20,8 +17,6 @@ from iarnet.errors import (
     ConfirmationRequired,
     Conflict,
     IarnetError,
-    InvalidConfig,
-    MembershipRevoked,
     NodeUnreachable,
     NotFound,
     StoreUnavailable,
@@ -36,56 +31,27 @@ from iarnet.models.membership import (
     MembershipStatus,
     RevokedNode,
 )
-from iarnet.models.network import Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
 from iarnet.network.membership import certificates
 from iarnet.network.membership.access_policy import PolicyChanges
-from iarnet.network.membership.credentials import REVOKED_HINT, Credentials, format_time
+from iarnet.network.membership.client import JoinClient
+from iarnet.network.membership.credentials import Credentials, format_time
+from iarnet.network.membership.hooks import NetworkHooks
 from iarnet.network.membership.issuer import Issuer
+from iarnet.network.membership.listener import JoinListener
 from iarnet.network.membership.member_directory import MemberDirectory
+from iarnet.network.membership.problems import list_member_problems
 from iarnet.network.membership.protocol import CertificateResponse, RenewRequest
 from iarnet.network.membership.revocations import RevocationList
 from iarnet.network.membership.state import Enrollment, MembershipFiles
-from iarnet.network.membership.tokens import parse_token
-
-if TYPE_CHECKING:
-    from iarnet.network.membership.client import JoinClient
-    from iarnet.network.membership.listener import JoinListener
+from iarnet.network.membership.tokens import hash_token, parse_token
 
 # The longest pause between checks, which also bounds the effect of a suspended machine or a corrected clock.
 _CHECK_INTERVAL_S = 30.0
 _FIRST_RETRY_S = 0.5
 _CONNECTION_POLL_S = 0.05
-_MAX_PEER_PROBLEMS = 10
 log = structlog.get_logger()
-
-
-class NetworkHooks(Protocol):
-    """The parts of the running network that the membership uses."""
-
-    @property
-    def advertised_address(self) -> str:
-        """The peer address that other nodes dial, or empty."""
-
-    def list_peers(self) -> Sequence[Peer]:
-        """Return the peers that gossip knows, without this node."""
-
-    def list_problems(self) -> Sequence[IarnetError]:
-        """Return the network's own problems, such as a peer port that is in use."""
-
-    async def apply_membership(self) -> None:
-        """Act on the current credentials, revocations, lists, addresses and remote-access switch. Never raises.
-
-        `Membership.credentials` is a new object after init and join, and None after leave. Other changes are made in
-        place. The method must not call init, join, leave or renew.
-        """
-
-    async def probe_address(self, address: str) -> None:
-        """Open and close a link to `host:port`. Raises like `Dialer.dial`."""
-
-    async def announce_departure(self) -> None:
-        """Tell the other members that this node leaves."""
 
 
 @dataclass(frozen=True)
@@ -132,6 +98,7 @@ class Membership:
         self._files = MembershipFiles(directory)
         self._files.update(policy_changes=self._files.state.policy_changes.drop_redundant(settings))
         self.node_id = certificates.derive_node_id(self._files.key.public_key())
+        self._client = JoinClient(self._files.key, clock)
         self._listener: JoinListener | None = None
         self._lock = asyncio.Lock()
         self._wake = asyncio.Event()
@@ -300,10 +267,15 @@ class Membership:
                 )
             if self.hooks:
                 await self.hooks.announce_departure()
-            self._files.update(enrollment=None, spent_tokens=self._add_spent_token(self._settings.join_token))
+            await self._close_listener()
+            try:
+                self._files.update(enrollment=None, spent_tokens=self._add_spent_token(self._settings.join_token))
+            except StoreUnavailable:
+                # The node is still a member. New credentials restart gossip, which takes back the announcement.
+                await self._become_member()
+                raise
             self._member = None
             self._failures.clear()
-            await self._close_listener()
             await self._notify()
         self._record_event("network.left", "Left the network.", actor)
 
@@ -473,8 +445,8 @@ class Membership:
             log.warning(f"network {kind} failed", code=error.code, reason=error.message, hint=error.hint)
 
     async def _join_with_configured_token(self) -> bool:
-        token = self._settings.join_token
-        if not token or self._is_token_rejected or _hash_token(token) in self._files.state.spent_tokens:
+        token = self._get_unused_token()
+        if not token or self._is_token_rejected:
             return True
         try:
             await self._register(token, SYSTEM_ACTOR)
@@ -488,7 +460,7 @@ class Membership:
 
     async def _register(self, text: str, actor: str) -> None:
         token = parse_token(text)
-        authority, response = await (await self._create_client()).register(token, self._name)
+        authority, response = await self._client.register(token, self._name)
         enrollment = Enrollment(
             authority=authority,
             certificate=response.certificate,
@@ -502,10 +474,6 @@ class Membership:
         await self._become_member()
         role = "an admin node" if response.authority_key else "a member"
         self._record_event("network.joined", f"Joined a network as {role}, at {token.address}.", actor)
-
-    async def _create_client(self) -> "JoinClient":
-        # Imported in a thread and on demand: httpx is slow to import, and most starts need no certificate.
-        return (await asyncio.to_thread(_import_client))(self._files.key, self._clock)
 
     def _check_enrollment(self, enrollment: Enrollment, address: str) -> None:
         """Refuse to store what the node could not load at its next start."""
@@ -524,9 +492,13 @@ class Membership:
             raise Conflict(f"The admin node sent unusable credentials: {error}", where=address, hint=hint) from error
 
     def _add_spent_token(self, token: str) -> tuple[str, ...]:
-        return tuple({*self._files.state.spent_tokens, *([_hash_token(token)] if token else [])})
+        return tuple(sorted({*self._files.state.spent_tokens, *([hash_token(token)] if token else [])}))
 
-    async def _become_member(self, listener: "JoinListener | None" = None) -> None:
+    def _get_unused_token(self) -> str:
+        token = self._settings.join_token
+        return "" if hash_token(token) in self._files.state.spent_tokens else token
+
+    async def _become_member(self, listener: JoinListener | None = None) -> None:
         self._member = self._load_member()
         self._failures.clear()
         self._open_listener(listener)
@@ -557,11 +529,11 @@ class Membership:
         self._record_event("network.certificate_renewed", f"Renewed the certificate until {expiry}.", actor)
 
     async def _renew_at_admin_node(self, member: _Member) -> None:
-        credentials, client = member.credentials, await self._create_client()
+        credentials = member.credentials
         errors: list[IarnetError] = []
         for admin_id, address in member.directory.list_admin_addresses().items():
             try:
-                response = await client.renew(
+                response = await self._client.renew(
                     admin_id, address, certificate=credentials.certificate, authority=credentials.authority
                 )
                 return self._use_renewal(credentials, response)
@@ -586,15 +558,13 @@ class Membership:
         if self._listener:
             self._listener.use_certificate(credentials.tls.certificate, self._files.key_file)
 
-    def _bind_listener(self) -> "JoinListener | None":
+    def _bind_listener(self) -> JoinListener | None:
         if self._settings.join_listen_addr == "none":
             return None
-        from iarnet.network.membership.listener import JoinListener
-
         host, port = parse_address(self._settings.join_listen_addr)
         return JoinListener(SocketAddress(host or self._listen_host, port))
 
-    def _open_listener(self, listener: "JoinListener | None" = None) -> bool:
+    def _open_listener(self, listener: JoinListener | None = None) -> bool:
         """Start the join listener of an admin node, and return whether it runs."""
         member = self._require_member()
         if member.issuer is None:
@@ -641,41 +611,10 @@ class Membership:
         problems = [*self._failures.values(), *(self.hooks.list_problems() if self.hooks else ())]
         if self._member is None:
             return problems
-        credentials = self._member.credentials
-        if credentials.is_revoked(self.node_id):
-            problems.append(
-                MembershipRevoked("This node's membership was revoked.", where=self.name, hint=REVOKED_HINT)
-            )
-        elif self._clock() > credentials.member.expires_at:
-            message = f"This node's certificate expired at {format_time(credentials.member.expires_at)}."
-            problems.append(Unauthorized(message, where="certificate", hint="Run `iarnet network renew`."))
-        for name, problem in islice(self._member.directory.list_peer_problems().items(), _MAX_PEER_PROBLEMS):
-            problems.append(Conflict(f"{name}: {problem}", where=name, hint="See `iarnet peers`."))
-        if self.name != self._name:
-            message = f"The network knows this node as {self.name}, not as {self._name}."
-            hint = "To rename the node, leave and join again with a new token."
-            problems.append(InvalidConfig(message, where="node_name", hint=hint))
-        if self._is_token_for_another_network(credentials):
-            message = "network.join_token is ignored: it is not a token of the network that this node belongs to."
-            hint = "Remove the setting, or run `iarnet network leave` and `iarnet network join TOKEN`."
-            problems.append(InvalidConfig(message, where="network.join_token", hint=hint))
-        return problems
-
-    def _is_token_for_another_network(self, credentials: Credentials) -> bool:
-        text = self._settings.join_token
-        if not text or _hash_token(text) in self._files.state.spent_tokens:
-            return False
-        try:
-            return parse_token(text).authority_hash != certificates.hash_authority(credentials.authority)
-        except IarnetError:
-            return True
-
-
-def _hash_token(text: str) -> str:
-    return hashlib.sha256(text.strip().encode(errors="replace")).hexdigest()
-
-
-def _import_client() -> type["JoinClient"]:
-    from iarnet.network.membership.client import JoinClient
-
-    return JoinClient
+        return problems + list_member_problems(
+            self._member.credentials,
+            self._member.directory,
+            node_name=self._name,
+            unused_token=self._get_unused_token(),
+            now=self._clock(),
+        )

@@ -69,6 +69,11 @@ def hash_secret(secret: bytes) -> bytes:
     return hashlib.sha256(secret).digest()
 
 
+def hash_token(text: str) -> str:
+    """Return the hash by which a node remembers that it must not use a token again."""
+    return hashlib.sha256(text.strip().encode(errors="replace")).hexdigest()
+
+
 def derive_token_id(secret: bytes) -> str:
     """Return the short public name of a token."""
     return hash_secret(secret).hex()[:12]

@@ -13,6 +13,8 @@ from temporalio.client import Client
 
 from api.app import create_app
 from api.context import ApiContext
+from iarnet.config.network import NetworkSettings
+from iarnet.config.settings import Settings
 from iarnet.errors import InvalidInput, NotFound
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis, AnalysisWarning
@@ -27,12 +29,14 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistr
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.workflow_io import ReplayReport
+from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.stores import new_store
 from tests.unit.api.recording_gateway import RecordingGateway
 from workers.payload_codec import create_data_converter
+from workers.wiring.membership import open_membership
 
 TOKEN = "correct-horse"
 BASE = "http://127.0.0.1:8083"
@@ -99,6 +103,15 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         allowed_hosts=("Node.example.com", ""),
     )
     await store.aclose()
+
+
+@pytest.fixture
+async def membership(api_context: ApiContext, tmp_path: Path) -> AsyncIterator[Membership]:
+    """Run the membership of a node that is in no network yet. Its join listener would be on loopback."""
+    network = NetworkSettings(join_listen_addr="127.0.0.1:0")
+    settings = Settings(data_dir=tmp_path, node_name=api_context.node, network=network)
+    async with open_membership(settings, api_context.clock, api_context.store.events) as opened:
+        yield opened
 
 
 @pytest.fixture(scope="session")

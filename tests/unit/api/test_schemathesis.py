@@ -24,6 +24,7 @@ from api.context import ApiContext
 from iarnet.errors import NotFound
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration, ProviderState
+from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.hypothesis_settings import DEEP, SEARCH_TIMEOUT_S
@@ -60,12 +61,12 @@ async def temporal() -> AsyncIterator[Client]:
 
 
 @pytest.fixture
-async def address(app: FastAPI, shop: ApiContext, temporal: Client) -> AsyncIterator[str]:
+async def address(app: FastAPI, shop: ApiContext, temporal: Client, membership: Membership) -> AsyncIterator[str]:
     """Serve an API whose dependencies all work, so that any 5xx is a bug, and yield its URL."""
     attached = InMemoryProviderRegistry(shop)
     node = {"temporal": temporal, "namespace": temporal.namespace, "authority": _authority}
     reach = {"providers": attached, "add_provider": attached.add, "remove_provider": attached.remove}
-    app.state.context = api_context = replace(shop, **node, **reach)
+    app.state.context = api_context = replace(shop, membership=membership, **node, **reach)
     facts = StubActivities(shop.store, Analysis(tree=TREE, components=(WEB, DB), edges=EDGES), shop.clock)
     server = uvicorn.Server(uvicorn.Config(app, port=0, access_log=False, lifespan="off", log_level="warning"))
     async with create_stub_worker(temporal, api_context.task_queue, facts, shop.secrets):
