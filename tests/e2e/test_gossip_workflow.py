@@ -10,6 +10,9 @@ from tests.e2e.gossip_state import wait_for_cursor
 from tests.e2e.harness import NodeProcess
 from tests.peers import build_peer
 
+# A node that is no member deletes verified peers when it starts.
+build_unverified = partial(build_peer, verified=False)
+
 
 async def test_killed_worker_loses_no_change(tmp_path: Path) -> None:
     """The test writes the feed, so that changes arrive just before the kill and while no worker runs."""
@@ -17,11 +20,11 @@ async def test_killed_worker_loses_no_change(tmp_path: Path) -> None:
     try:
         await asyncio.to_thread(node.up)
         store = await open_store(f"sqlite:///{node.data / 'iarnet.db'}", partial(datetime.now, UTC))
-        await store.peers.record(node.name, [build_peer("a"), build_peer("b")])
+        await store.peers.record(node.name, [build_unverified("a"), build_unverified("b")])
         await asyncio.to_thread(wait_for_cursor, node, 2)
-        await store.peers.record(node.name, [build_peer("c")])
+        await store.peers.record(node.name, [build_unverified("c")])
         node.kill()
-        await store.peers.record(node.name, [build_peer("a", status="dead"), build_peer("d")])
+        await store.peers.record(node.name, [build_unverified("a", status="dead"), build_unverified("d")])
         await store.aclose()
 
         await asyncio.to_thread(node.up)
