@@ -11,7 +11,7 @@ from api.errors import to_iarnet_error
 from iarnet.errors import IarnetError, InvalidInput, Unauthorized
 from iarnet.models.network import Member, NodeInfo
 from iarnet.network.base import NodeCredentials
-from iarnet.network.transport.channels import COMPRESSION_THRESHOLD_BYTES
+from iarnet.network.transport.channels import COMPRESSION_THRESHOLD_BYTES, USER_AGENT
 from iarnet.network.transport.exchange_client import describe_anonymous_node
 from iarnet.network.transport.listener import admit_caller
 from iarnet.network.transport.messages import decode_node, encode_node
@@ -72,7 +72,7 @@ class PeerServicer:
                 response = (await method(request, _get_caller_host(context), member)).SerializeToString()
             except Exception as error:
                 await abort_with_error(context, to_iarnet_error(error))
-            if len(response) >= COMPRESSION_THRESHOLD_BYTES:
+            if len(response) >= COMPRESSION_THRESHOLD_BYTES and _accepts_gzip(context):
                 context.set_compression(grpc.Compression.Gzip)
                 # The algorithm is announced in the initial metadata.
                 await context.send_initial_metadata(())
@@ -108,6 +108,11 @@ class PeerServicer:
             message = f"This release does not support the provider method {request.method[:100]!r} yet."
             raise InvalidInput(message, where="method", hint="Deploy through the API of the provider's own node.")
         return await self._provider_methods[request.method](member, request.provider_id, request.payload)
+
+
+def _accepts_gzip(context: grpc.aio.ServicerContext) -> bool:
+    """Return whether the caller is a node. gRPC hides `grpc-accept-encoding`, and Go clients lack gzip by default."""
+    return str(dict(context.invocation_metadata()).get("user-agent", "")).startswith(USER_AGENT)
 
 
 def _get_caller_host(context: grpc.aio.ServicerContext) -> str:

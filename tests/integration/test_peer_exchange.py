@@ -286,10 +286,14 @@ async def test_large_messages_are_compressed_on_one_connection(start: Start, sta
         await asyncio.gather(copy(reader, upstream_writer), copy(upstream_reader, writer), return_exceptions=True)
 
     proxy = await stack.enter_async_context(await asyncio.start_server(relay, "127.0.0.1"))
+    address = f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
     for _ in range(2):
-        peer = await a.exchange.add_peer(f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}")
+        peer = await a.exchange.add_peer(address)
     assert peer.info.providers == providers
     assert [len(direction) < 64 * 255 for direction in transferred] == [True, True]
+    async with grpc.aio.insecure_channel(address) as other_client:
+        await call_documented(other_client, "ExchangeProviders")
+    assert len(transferred[-1]) > 64 * 255, "other clients may not support gzip"
 
 
 async def test_members_answer_only_members(start: Start, stack: AsyncExitStack) -> None:

@@ -14,6 +14,8 @@ PEER_SERVICE_NAMES = (PEER_SERVICE, "peer.PeerService", "PeerService")
 COMPRESSION_THRESHOLD_BYTES = 1024
 """Smaller messages consist mostly of signatures and keys, which do not compress."""
 
+USER_AGENT = "iarnet"
+
 _KEEPALIVE_INTERVAL_MS = 20_000
 _KEEPALIVE_TIMEOUT_MS = 10_000
 
@@ -35,6 +37,7 @@ CONNECTION_OPTIONS = (
 _CLIENT_OPTIONS = (
     *CONNECTION_OPTIONS,
     ("grpc.enable_http_proxy", 0),
+    ("grpc.primary_user_agent", USER_AGENT),
     # In the global pool, a new channel would inherit the reconnection backoff of an earlier one.
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.enable_retries", 0),
