@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from secrets import token_hex
+from typing import TYPE_CHECKING
 
 import structlog
 from temporalio.client import Client, Interceptor, WorkflowExecution
@@ -69,10 +70,12 @@ from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.gateways import NodeGateways, open_node_gateways
-from workers.wiring.network import NetworkService, open_network
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
+
+if TYPE_CHECKING:
+    from workers.wiring.network import NetworkService
 
 log = structlog.get_logger()
 
@@ -158,14 +161,23 @@ async def run_node(
 
 async def _start_grpc_services(
     stack: AsyncExitStack, settings: Settings, role: ProcessRole, adapters: NodeAdapters, token: str
-) -> NetworkService | None:
+) -> "NetworkService | None":
     """Start the network of a whole node. A process that serves only the API gets only the analysis service."""
     projects = _create_project_resolver(settings, adapters)
     if role == "api":
         await stack.enter_async_context(run_grpc_server(settings, projects, token))
         return None
-    servers = GrpcServers(settings, projects, token)
-    return await stack.enter_async_context(open_network(settings, adapters.store, servers, utc_now))
+    # Imported late and in a thread, so that the workers resume their work first.
+    network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
+    return await stack.enter_async_context(network)
+
+
+def _create_network(
+    settings: Settings, adapters: NodeAdapters, servers: GrpcServers
+) -> AbstractAsyncContextManager["NetworkService"]:
+    from workers.wiring.network import open_network
+
+    return open_network(settings, adapters.store, servers, utc_now)
 
 
 async def _start_tracing(stack: AsyncExitStack, settings: Settings) -> Sequence[Interceptor]:
@@ -490,7 +502,7 @@ def _create_api_context(
     supervisor: ProviderSupervisor,
     connected: client.TemporalConnection,
     token: str,
-    network: NetworkService | None,
+    network: "NetworkService | None",
 ) -> ApiContext:
     return ApiContext(
         store=adapters.store,
