@@ -22,6 +22,8 @@ from iarnet.store.base import Store
 _STEPS = 10
 # More than half a step, so that a value that oscillates around the midpoint of two steps stays at one of them.
 _HYSTERESIS_STEPS = 0.75
+_MIN_LOAD_UPDATE_GAP_S = 10.0
+_LOAD_UPDATE_GAP_PER_PEER_S = 2.0
 _MAX_TEXT_LENGTH = 255
 _MAX_LABELS = 32
 
@@ -87,6 +89,17 @@ async def describe_node(
 def differs_beyond_load(first: NodeInfo, second: NodeInfo) -> bool:
     """Return whether two descriptions differ in more than their load and free capacity."""
     return _strip_load(first) != _strip_load(second)
+
+
+def get_update_gap_s(published: NodeInfo, current: NodeInfo, peer_count: int) -> float:
+    """Return how many seconds after `published` a changed description may be advertised.
+
+    Every update reaches every node, so the gap between load updates grows with the network. All nodes together then
+    send at most one every two seconds.
+    """
+    if differs_beyond_load(published, current):
+        return 0.0
+    return max(_MIN_LOAD_UPDATE_GAP_S, _LOAD_UPDATE_GAP_PER_PEER_S * peer_count)
 
 
 def check_node_id(settings: Settings, node_id: str) -> None:

@@ -1,7 +1,8 @@
 """Members of a network as real node processes, each on its own host."""
 
+import signal
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -32,34 +33,44 @@ class ClusterNode(HostedNode):
         lines = self.host.run("ss", "--no-header", "--tcp", "--numeric", "state", "established").splitlines()
         return {tuple(line.split()[2:4]) for line in lines if f":{PEER_PORT}" in line}
 
+    def tail(self, lines: int = 30) -> str:
+        """Return the end of the log, without the requests of the test's polling."""
+        return "\n".join([line for line in super().tail(10_000).splitlines() if "api.access" not in line][-lines:])
+
     def wait_until_up(self) -> None:
         until(self._is_up, f"{self.name} is up", 120)
 
 
 class Cluster:
-    """Creates nodes, and stops them at the end. They have no Docker engine unless `docker_url` is given."""
+    """Creates nodes, and stops them at the end. By default they have no Docker engine and no gateway."""
 
-    def __init__(self, directory: Path, internet: Internet, stack: ExitStack) -> None:
+    def __init__(self, directory: Path, internet: Internet) -> None:
         self.internet = internet
         self._directory = directory
-        self._stack = stack
         self._nodes: list[ClusterNode] = []
 
     def add_node(self, host: Host | None = None, docker_url: str = "none", **extra: str) -> ClusterNode:
         """Create a node without starting it, by default on a new host that all others can reach."""
-        defaults = {"IARNET_PEER_LISTEN_ADDR": f":{PEER_PORT}", "IARNET_GATEWAY__ENABLED": str(docker_url != "none")}
+        defaults = {"IARNET_PEER_LISTEN_ADDR": f":{PEER_PORT}", "IARNET_GATEWAY__ENABLED": "false"}
         directory = self._directory / f"node{len(self._nodes)}"
         node = ClusterNode(directory, docker_url, extra=defaults | extra, host=host or self.internet.add_host())
         self._nodes.append(node)
-        self._stack.callback(node.cleanup)
         return node
+
+    def close(self) -> None:
+        """Stop all nodes concurrently."""
+        with ExitStack() as stack:
+            for node in self._nodes:
+                stack.callback(node.cleanup)
+                if node.process:
+                    node.process.send_signal(signal.SIGTERM)
 
 
 @contextmanager
 def create_cluster(directory: Path) -> Iterator[Cluster]:
     """Yield a cluster without nodes. Skips like `create_internet`."""
-    with create_internet() as internet, ExitStack() as stack:
-        yield Cluster(directory, internet, stack)
+    with create_internet() as internet, closing(Cluster(directory, internet)) as cluster:
+        yield cluster
 
 
 def start_nodes(*nodes: ClusterNode) -> None:

@@ -6,6 +6,7 @@ import ssl
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import pytest
 from cryptography import x509
@@ -69,7 +70,7 @@ def members(cluster: Cluster) -> Iterator[Members]:
         assert "Traceback" not in node.log.read_text(), node.tail(60)
 
 
-def find_peer(observer: ClusterNode, node: ClusterNode) -> dict:
+def find_peer(observer: ClusterNode, node: ClusterNode) -> Any:
     return next(peer for peer in observer.list_peers() if peer["info"]["name"] == node.name)
 
 
@@ -193,7 +194,9 @@ def test_cloned_data_directory_is_reported(cluster: Cluster, members: Members) -
     assert natted.api("GET", f"/api/v1/peers/{admin.name}/health").json()["reachable"]
     clone.down()
     until(lambda: find_peer(admin, public)["info"]["address"].startswith(public.host.ip), "the original is listed")
-    wait_for_convergence(*members)
+    members.wait_until_listed(public, "alive")
+    # The original keeps reporting its clone for up to ten intervals.
+    until(lambda: public.list_statuses().items() >= {(admin.name, "alive"), (natted.name, "alive")}, "it has peers")
 
 
 @pytest.mark.slow
@@ -214,6 +217,38 @@ def test_certificates_are_renewed_without_a_restart(cluster: Cluster) -> None:
     late.ok("network", "join", admin.create_token(), "--timeout", "60s")
     wait_for_convergence(admin, member, late)
     assert late.api("POST", "/peer/nodes", {"address": f"{member.host.ip}:{PEER_PORT}"}).status_code == 201
+
+
+@pytest.mark.slow
+@pytest.mark.docker
+def test_providers_follow_their_owner(cluster: Cluster, docker_url: str) -> None:
+    admin, owner = cluster.add_node(), cluster.add_node(cluster.internet.add_host_behind_nat(), docker_url)
+    start_nodes(admin, owner)
+    admin.ok("network", "init")
+    owner.ok("network", "join", admin.create_token(), "--timeout", "60s")
+
+    def wait_for_providers(*expected: dict[str, str]) -> None:
+        def list_providers() -> list[list[Any]]:
+            return [node["providers"] for node in admin.api("GET", "/peer/nodes").json()["nodes"]]
+
+        until(lambda: list_providers() == [list(expected)], f"/peer/nodes lists {expected}")
+        until(lambda: (owner.name in admin.ok("providers").out) == bool(expected), "the Gossip workflow follows")
+
+    provider = {"id": "local-docker", "type": "docker", "status": "active"}
+    wait_for_providers(provider)
+    owner.ok("network", "remote-access", "off")
+    wait_for_providers()
+    owner.ok("network", "remote-access", "on")
+    wait_for_providers(provider)
+    owner.kill()
+    wait_for_providers()
+    owner.up()
+    wait_for_providers(provider)
+    admin.ok("network", "deny", owner.name)
+    until(lambda: not owner.describe_membership()["connected_peers"], "the denied node has no link")
+    wait_for_providers()
+    admin.ok("network", "deny", "--remove", owner.name)
+    wait_for_providers(provider)
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
 from iarnet.network.base import NodeCredentials, PeerSink
-from iarnet.network.description import check_node_id, describe_node, differs_beyond_load
+from iarnet.network.description import check_node_id, describe_node, get_update_gap_s
 from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
 from iarnet.network.peer_sink import open_peer_sink
@@ -32,9 +32,6 @@ if TYPE_CHECKING:
     from workers.wiring.network_modes import MemberMode, NetworkMode
 
 _REFRESH_INTERVAL_S = 2.0
-# Every update reaches every node, so the pause between load updates grows with the network.
-_MIN_LOAD_UPDATE_GAP_S = 10.0
-_LOAD_UPDATE_GAP_PER_PEER_S = 2.0
 _SWITCH_TIMEOUT_S = 15.0
 _RESTART_DELAY_S = 2.0
 log = structlog.get_logger()
@@ -93,6 +90,7 @@ class NetworkService:
         self._problems: dict[str, IarnetError] = {}
         self._published: NodeInfo | None = None
         self._published_at = 0.0
+        self._peer_count = 0
         self._needs_refresh = asyncio.Event()
         self._waiters: list[asyncio.Event] = []
 
@@ -264,11 +262,11 @@ class NetworkService:
         info, now = await self.describe_node(), time.monotonic()
         if info == self._published:
             return
-        if self._published and not differs_beyond_load(info, self._published):
-            gap_s = max(_MIN_LOAD_UPDATE_GAP_S, _LOAD_UPDATE_GAP_PER_PEER_S * len(mode.list_peers()))
-            if now < self._published_at + gap_s:
-                return
+        if self._published and now < self._published_at + get_update_gap_s(self._published, info, self._peer_count):
+            return
         self._published, self._published_at = info, now
+        # Counted only here, because listing the peers of a large network is slow.
+        self._peer_count = len(mode.list_peers())
         mode.publish(info)
 
     async def _list_configured_addresses(self) -> list[str]:

@@ -9,9 +9,10 @@ from hypothesis import strategies as st
 
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
+from iarnet.models.network import AdvertisedProvider, NodeInfo, NodeLoad
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, Capacity, Resources
-from iarnet.network.description import check_node_id, describe_node, quantize
+from iarnet.network.description import check_node_id, describe_node, get_update_gap_s, quantize
 from tests.stores import new_store
 
 NODE_ID = "0b5e3f0e-6a55-8c0f-9d3c-1f2a3b4c5d6e"
@@ -72,3 +73,15 @@ def test_configured_node_id_only_asserts_the_derived_one(tmp_path):
         check_node_id(Settings(data_dir=tmp_path, agent={"node_id": configured}), NODE_ID)
     with pytest.raises(InvalidConfig, match=f"is mine, but .* is {NODE_ID}"):
         check_node_id(Settings(data_dir=tmp_path, agent={"node_id": "mine"}), NODE_ID)
+
+
+def test_only_load_updates_wait_and_they_wait_longer_in_a_large_network() -> None:
+    provider = AdvertisedProvider(id="local-docker", type="docker")
+    published = NodeInfo(id=NODE_ID, name="box", providers=(provider,))
+    emptier = provider.model_copy(update={"available": Resources(cpu_millis=1000)})
+    for update in ({"load": NodeLoad(cpu=0.5)}, {"providers": (emptier,)}):
+        gaps = [get_update_gap_s(published, published.model_copy(update=update), count) for count in (0, 10_000)]
+        assert gaps == [10, 20_000]
+    lost = provider.model_copy(update={"status": "unreachable"})
+    for update in ({"providers": (lost,)}, {"allow_remote_access": False}, {"address": "box:50051"}):
+        assert get_update_gap_s(published, published.model_copy(update=update), 10_000) == 0
