@@ -11,8 +11,8 @@ from iarnet.cli.session import CliSession, get_session
 from iarnet.models.quantity import format_size
 
 _WATCH_INTERVAL_S = 0.5
-_COLUMNS = ("peer", "status", "role", "address", "location", "providers", "load", "rtt", "last seen", "id", "problem")
-_MEASUREMENTS = {_COLUMNS.index(name) for name in ("load", "rtt", "last seen")}
+_COLUMNS = ("peer", "status", "role", "address", "location", "providers", "load", "rtt")
+_MEASUREMENTS = {_COLUMNS.index(name) for name in ("load", "rtt")}
 _PeerArgument = Annotated[str, typer.Argument(metavar="PEER", help="Name, ID or address.", show_default=False)]
 
 
@@ -22,7 +22,7 @@ def list_peers(
 ) -> None:
     """List the other nodes that this node knows.
 
-    With --watch and --json, print one JSON object per change.
+    --json adds their IDs, resources and time of last contact; with --watch, it prints one line per change.
     """
     session = get_session(ctx)
     if watch:
@@ -78,7 +78,7 @@ def _watch_peers(session: CliSession) -> None:
     is_redrawn = output.live and output.out.is_terminal and not output.json
     while True:
         found = session.client.get("peers")
-        rows = map(_format_row, found["peers"])
+        rows = ([*_format_row(peer), peer["info"]["id"], peer["problem"]] for peer in found["peers"])
         state = [[cell for n, cell in enumerate(row) if is_redrawn or n not in _MEASUREMENTS] for row in rows]
         if state != shown:
             if output.json:
@@ -97,6 +97,9 @@ def _print_peers(session: CliSession, found: dict[str, Any]) -> None:
         return session.output.print_note(f"No peers. {hint}")
     rows = map(_format_row, found["peers"])
     session.output.print_table(_COLUMNS, ((name, colorize_status(status), *rest) for name, status, *rest in rows))
+    for peer in found["peers"]:
+        if peer["problem"]:
+            session.output.print_text(to_single_line(f"{peer['info']['name']}: {peer['problem']}"), style="yellow")
     return session.output.print_note(found["hint"]) if found["hint"] else None
 
 
@@ -108,12 +111,9 @@ def _format_row(peer: dict[str, Any]) -> list[str]:
         "unverified" if not peer["verified"] else "admin" if info["mode"] == "Master" else "member",
         info["address"] or "outbound only",
         f"{info['region']}/{info['datacenter']}",
-        str(len(info["providers"]) if is_live else 0) if info["allow_remote_access"] else "remote access off",
+        str(len(info["providers"]) if is_live else 0) if info["allow_remote_access"] else "private",
         f"{info['load']['cpu']:.0%}" if is_live else "",
         f"{peer['rtt_s'] * 1000:.1f} ms" if is_live and peer["rtt_s"] is not None else "",
-        peer["last_seen"][:19] + "Z",
-        info["id"],
-        peer["problem"],
     )
     return [to_single_line(cell) for cell in cells]
 
