@@ -158,7 +158,7 @@ def test_node_joins_by_itself_and_outlives_its_certificates(create_node: CreateN
         return bool(a.api("GET", "/api/v1/node").json()["time"] > time)
 
     until(lambda: has_passed(first_expiry), "b's first certificate has expired")
-    assert get_status(b)["certificate_expires_at"] > first_expiry
+    until(lambda: get_status(b)["certificate_expires_at"] > first_expiry, "b has a newer certificate")
     wait_for_links(a, b)
 
     # A new connection shows that both nodes present renewed certificates.

@@ -292,13 +292,24 @@ async def test_unusable_configured_token_is_reported(site: Site, founder: Node) 
         await founder.membership.renew()
 
 
-async def test_certificates_are_renewed_in_place(site: Site) -> None:
-    founder = await site.start_founder(certificate_lifetime_s=4)
+async def test_certificates_are_renewed_in_place(site: Site, founder: Node) -> None:
+    await founder.start(certificate_lifetime_s=4)
     node = await site.start_member("b", founder)
     credentials, first, changes = node.credentials, node.credentials.member, node.changes
     await eventually(lambda: credentials.member.expires_at > first.expires_at and node.changes > changes)
-    await eventually(lambda: "network.certificate_renewed" in founder.events)
     assert credentials.member.model_copy(update={"expires_at": first.expires_at}) == first
+
+
+async def test_join_listener_presents_the_renewed_certificate(site: Site) -> None:
+    site.elapsed = timedelta(days=-31)
+    founder = await site.start_founder()
+    node, token = await site.start("b"), founder.invite()
+    # TLS uses the real clock, by which the first certificate has expired.
+    with pytest.raises(NodeUnreachable, match="certificate has expired"):
+        await node.join(token)
+    site.elapsed = timedelta()
+    await founder.membership.renew()
+    await node.join(founder.invite())
 
 
 async def test_expired_node_renews_at_any_admin_after_a_restart(site: Site) -> None:

@@ -61,6 +61,7 @@ class Authority:
     def issue(self, public_key: PublicKey, name: str, *, admin: bool, now: datetime, lifetime: timedelta) -> bytes:
         """Sign a member's certificate, for TLS clients and servers, and return it as DER."""
         from cryptography import x509
+        from cryptography.x509.oid import ExtendedKeyUsageOID
 
         node_id = derive_node_id(public_key)
         subject = [
@@ -68,7 +69,7 @@ class Authority:
             x509.NameAttribute(x509.NameOID.COMMON_NAME, name),
         ]
         names = [x509.DNSName(format_server_name(node_id)), x509.DNSName(PEER_SERVER_NAME)]
-        purposes = [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]
+        purposes = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
         return (
             _start_certificate(public_key, now, lifetime)
             .subject_name(x509.Name(subject))
