@@ -67,7 +67,7 @@ def members(cluster: Cluster) -> Iterator[Members]:
     wait_for_convergence(admin, public, natted)
     yield Members(admin, public, natted)
     for node in (admin, public, natted):
-        assert "Traceback" not in node.log.read_text(), node.tail(60)
+        assert [line for line in node.log.read_text().splitlines() if '"level": "error"' in line] == []
 
 
 def find_peer(observer: ClusterNode, node: ClusterNode) -> Any:
