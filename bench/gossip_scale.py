@@ -17,9 +17,11 @@ LINK_DELAY_S = 0.05
 STEADY_S = 120.0
 """The audit period at 10,000 nodes, which is the longest period of the steady state."""
 
-# What gRPC, TLS and TCP/IP add. These are assumptions, because the simulation has none of them.
+# What gRPC, TLS and TCP/IP add. These are assumptions, because the simulation has none of them. On loopback, a
+# probe measures about 150 bytes per message and a handshake 8,100.
 MESSAGE_OVERHEAD_BYTES = 330
 HANDSHAKE_BYTES = 8000
+CERTIFICATE_RENEWAL_S = 15 * 86_400
 GOALS_S = {1000: 0.6, 10_000: 0.8}
 
 
@@ -65,8 +67,8 @@ def measure(options: Options) -> list[BenchmarkResult]:
         )
         if steady_bytes:
             payload, wire = steady_bytes
-            # Every node signs a new entry after half the lifetime, which is too rare to simulate.
-            renewals = update_bytes * size / (world.preset.entry_lifetime_s / 2)
+            # Every node signs a new entry from time to time, which is too rare to simulate.
+            renewals = update_bytes * size / min(CERTIFICATE_RENEWAL_S, world.preset.entry_lifetime_s / 2)
             results.append(
                 BenchmarkResult(
                     f"steady traffic sent per node at {size:,} nodes",

@@ -27,6 +27,7 @@ class Preset:
         max_backoff_s: Longest pause between dials of a seed or a dead peer, which bounds healing after a partition.
         retention_s: How long a dead, departed or revoked peer stays listed.
         entry_lifetime_s: Age at which an entry is dropped and refused. Its owner signs a new one at half that age.
+            By default, certificate renewal does that first, so that expiry adds no traffic.
         max_nodes: Size limit of the table.
     """
 
@@ -46,7 +47,7 @@ class Preset:
     max_total_links: int = 1024
     max_backoff_s: float = 15.0
     retention_s: float = _DAY_S
-    entry_lifetime_s: float = 14 * _DAY_S
+    entry_lifetime_s: float = 32 * _DAY_S
     max_nodes: int = 20_000
 
 
