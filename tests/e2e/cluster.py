@@ -44,8 +44,9 @@ class ClusterNode(HostedNode):
 class Cluster:
     """Creates nodes, and stops them at the end. By default they have no Docker engine and no gateway."""
 
-    def __init__(self, directory: Path, internet: Internet) -> None:
+    def __init__(self, directory: Path, internet: Internet, kind: type[ClusterNode]) -> None:
         self.internet = internet
+        self._kind = kind
         self._directory = directory
         self._nodes: list[ClusterNode] = []
 
@@ -53,7 +54,7 @@ class Cluster:
         """Create a node without starting it, by default on a new host that all others can reach."""
         defaults = {"IARNET_PEER_LISTEN_ADDR": f":{PEER_PORT}", "IARNET_GATEWAY__ENABLED": "false"}
         directory = self._directory / f"node{len(self._nodes)}"
-        node = ClusterNode(directory, docker_url, extra=defaults | extra, host=host or self.internet.add_host())
+        node = self._kind(directory, docker_url, extra=defaults | extra, host=host or self.internet.add_host())
         self._nodes.append(node)
         return node
 
@@ -67,9 +68,9 @@ class Cluster:
 
 
 @contextmanager
-def create_cluster(directory: Path) -> Iterator[Cluster]:
+def create_cluster(directory: Path, kind: type[ClusterNode] = ClusterNode) -> Iterator[Cluster]:
     """Yield a cluster without nodes. Skips like `create_internet`."""
-    with create_internet() as internet, closing(Cluster(directory, internet)) as cluster:
+    with create_internet() as internet, closing(Cluster(directory, internet, kind)) as cluster:
         yield cluster
 
 

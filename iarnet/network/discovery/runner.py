@@ -2,7 +2,7 @@
 
 import asyncio
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
 
 import structlog
@@ -75,12 +75,12 @@ def _create_dynamic_sources(
     if "consul" in discovery.method:
         from iarnet.network.discovery.consul import ConsulRegistration, ConsulSource
 
-        sources.append(ConsulSource(discovery.consul))
+        sources.append(_RegistrySource(ConsulSource(discovery.consul), describe_node))
         registrations.append(ConsulRegistration(discovery.consul, discovery.interval_s))
     if "etcd" in discovery.method:
         from iarnet.network.discovery.etcd import EtcdRegistration, EtcdSource
 
-        sources.append(EtcdSource(discovery.etcd))
+        sources.append(_RegistrySource(EtcdSource(discovery.etcd), describe_node))
         registrations.append(EtcdRegistration(discovery.etcd, discovery.interval_s))
     if "broadcast" in discovery.method:
         from iarnet.network.discovery.broadcast import BroadcastSource
@@ -88,6 +88,22 @@ def _create_dynamic_sources(
         listen = None if settings.peer_listen_addr == "none" else parse_address(settings.peer_listen_addr)
         sources.append(BroadcastSource(discovery.broadcast, listen, describe_node, discovery.interval_s))
     return sources, registrations
+
+
+class _RegistrySource:
+    """Drops a registry's loopback addresses if this node has a routable one: they are likely on other machines."""
+
+    def __init__(self, source: DiscoverySource, describe_node: DescribeNode) -> None:
+        self.name = source.name
+        self._source = source
+        self._describe_node = describe_node
+
+    async def watch_addresses(self) -> AsyncGenerator[Sequence[str], None]:
+        own = (await self._describe_node()).address
+        allow_loopback = not own or is_loopback(parse_address(own).host)
+        async with aclosing(self._source.watch_addresses()) as updates:
+            async for found in updates:
+                yield filter_peer_addresses(found, limit=MAX_CANDIDATES, allow_loopback=allow_loopback)
 
 
 class _Retries:

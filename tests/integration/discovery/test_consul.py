@@ -96,6 +96,18 @@ async def test_outage_is_logged_once_and_registrations_are_restored(consul: Path
 
 
 @isolated
+async def test_loopback_registration_is_used_only_by_loopback_nodes(consul: Path, tmp_path: Path, logs: Logs) -> None:
+    with create_consul(consul, tmp_path).run():
+        async with run_node("local", "127.0.0.1:7", method="consul") as local:
+            await local.wait_for("127.0.0.1:7")
+            async with run_node("a", A, method="consul") as a:
+                await a.wait_for(A)
+                await local.wait_for("127.0.0.1:7", A)
+    assert a.seen == {A}
+    assert [w["event"] for w in list_events(logs, "warning")] == ["registered a loopback address for discovery"]
+
+
+@isolated
 async def test_invalid_instances_are_dropped_and_the_rest_is_capped(consul: Path, tmp_path: Path) -> None:
     with create_consul(consul, tmp_path).run():
         for number, host in enumerate(["169.254.169.254", "unix", "unix:/run/docker.sock", "2852039166", "a b"]):
