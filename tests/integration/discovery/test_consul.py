@@ -91,7 +91,7 @@ async def test_outage_is_logged_once_and_registrations_are_restored(consul: Path
             server.start()
             register("b", "10.0.0.2", 2)
             await a.wait_for(A, "10.0.0.2:2")
-            assert len(list_events(logs, "info", "recovered")) >= 4
+            await eventually(lambda: len(list_events(logs, "info", "recovered")) >= 4)
     assert list_events(logs, "warning", "deregistration failed")
 
 
