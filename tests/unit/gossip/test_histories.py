@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from chaos.gossip.credentials import SimulatedCredentials
+from chaos.gossip import credentials
 from chaos.gossip.history import run_history
 from chaos.gossip.world import Violation
 from iarnet.gossip.publisher import Publisher
@@ -41,13 +41,13 @@ def test_history_is_the_same_in_every_process() -> None:
 @pytest.mark.parametrize(
     ("owner", "method", "mutant", "violation"),
     [
-        (SimulatedCredentials, "verify", lambda self, certificate, *_: self.admit(certificate), "forged statement"),
+        (credentials, "_compute_signature", lambda member, data: b"always valid", "forged statement"),
         (Publisher, "refute", lambda self: None, "sees the running|without a network fault"),
     ],
     ids=["unchecked signatures", "no refutation"],
 )
 def test_simulation_finds_a_planted_bug(
-    monkeypatch: pytest.MonkeyPatch, owner: type, method: str, mutant: object, violation: str
+    monkeypatch: pytest.MonkeyPatch, owner: object, method: str, mutant: object, violation: str
 ) -> None:
     monkeypatch.setattr(owner, method, mutant)
     with pytest.raises(Violation, match=rf"seed \d+.*({violation})"):
