@@ -22,6 +22,7 @@ from iarnet.errors import (
     ConfirmationRequired,
     Conflict,
     InvalidConfig,
+    InvalidInput,
     InvalidJoinToken,
     MembershipRevoked,
     NodeUnreachable,
@@ -488,3 +489,18 @@ async def test_listener_limits_the_rate_per_source_and_in_total() -> None:
     assert [listener._admit(source, second=1) for source in "aaabc"] == [True, True, False, True, False]
     assert listener._admit("a", second=2)
     await listener.aclose()
+
+
+async def test_node_cannot_be_named_like_an_id(site: Site, founder: Node) -> None:
+    impostor = await site.start(founder.membership.node_id)
+    with pytest.raises(InvalidInput, match="form of a node ID"):
+        await impostor.join(founder.invite())
+    with pytest.raises(InvalidInput, match="form of a node ID"):
+        await impostor.membership.create_network()
+    assert impostor.membership.credentials is None
+    assert [token.status for token in founder.membership.list_tokens()] == ["active"]
+
+
+async def test_node_whose_name_is_another_kind_of_uuid_is_revoked_by_name(site: Site, founder: Node) -> None:
+    node = await site.start_member("3f2b8c1e-5d4a-4b6f-9c7d-0e1f2a3b4c5d", founder)
+    assert (await founder.membership.revoke(node.name)).id == node.membership.node_id

@@ -4,6 +4,7 @@
 """
 
 import hashlib
+import re
 import uuid
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -15,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from iarnet.errors import Unauthorized
+from iarnet.errors import InvalidInput, Unauthorized
 from iarnet.models.network import Member
 from iarnet.network.base import PEER_SERVER_NAME
 
@@ -34,6 +35,7 @@ BACKDATE = 2 * MAX_CLOCK_SKEW
 _AUTHORITY_LIFETIME = timedelta(days=30 * 365)
 _ADMIN_UNIT = "admin"
 _MEMBER_UNIT = "member"
+_NODE_ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")
 
 
 @dataclass(frozen=True)
@@ -124,7 +126,15 @@ def read_member_certificate(certificate: bytes, authority: bytes) -> MemberCerti
         public_key = _require_p256(parsed.public_key())
         (name,) = parsed.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
         (unit,) = parsed.subject.get_attributes_for_oid(x509.NameOID.ORGANIZATIONAL_UNIT_NAME)
-    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.InvalidVersion) as error:
+        check_member_name(str(name.value))
+    except (
+        ValueError,
+        TypeError,
+        InvalidInput,
+        InvalidSignature,
+        UnsupportedAlgorithm,
+        x509.InvalidVersion,
+    ) as error:
         raise Unauthorized(
             "The certificate was not issued to a member of this network.",
             where="certificate",
@@ -150,6 +160,18 @@ def derive_node_id(public_key: PublicKey) -> str:
     digest[6] = digest[6] & 0x0F | 0x80
     digest[8] = digest[8] & 0x3F | 0x80
     return str(uuid.UUID(bytes=bytes(digest)))
+
+
+def is_node_id(text: str) -> bool:
+    """Return whether the text has the form of a result of `derive_node_id`."""
+    return _NODE_ID.fullmatch(text) is not None
+
+
+def check_member_name(name: str) -> None:
+    """Raise `InvalidInput` for a name that could pass for another node's ID in an access list or a command."""
+    if is_node_id(name):
+        hint = "Restart the node with another `node_name`."
+        raise InvalidInput(f"The name {name} has the form of a node ID.", where="node_name", hint=hint)
 
 
 def format_server_name(node_id: str) -> str:

@@ -5,7 +5,6 @@ All methods are synchronous, so that two registrations cannot both take a token'
 
 import hmac
 import secrets
-import uuid
 from collections.abc import Callable
 from datetime import datetime, timedelta
 
@@ -110,6 +109,7 @@ class Issuer:
             InvalidJoinToken: The token is unknown, expired or used up.
             Unauthorized: The signature is wrong.
             MembershipRevoked: The key was revoked.
+            InvalidInput: The name has the form of a node ID.
             AlreadyExists: Another node has the name.
             ClockSkew: The clocks differ too much.
         """
@@ -119,6 +119,7 @@ class Issuer:
         record = self._find_usable_token(request, node_id)
         self._require_trusted_issuer()
         self._require_not_revoked(node_id, request.name)
+        certificates.check_member_name(request.name)
         self._require_free_name(request.name, node_id)
         enrollment, registered = self._files.enrollment, {node_id: request.name}
         is_new = node_id not in record.redeemed_by
@@ -239,7 +240,7 @@ class Issuer:
             )
 
     def _resolve_node(self, node: str) -> str:
-        if _is_node_id(node):
+        if certificates.is_node_id(node):
             return node
         named = [node_id for node_id, name in self._directory.list_names().items() if name == node]
         # Revoking a name twice succeeds, and a revoked node's successor with the same name is not ambiguous.
@@ -263,10 +264,3 @@ class Issuer:
             seed_addresses=self._directory.list_seed_addresses(excluding=node_id),
             admin_addresses=self._directory.list_admin_addresses(),
         )
-
-
-def _is_node_id(text: str) -> bool:
-    try:
-        return str(uuid.UUID(text)) == text
-    except ValueError:
-        return False

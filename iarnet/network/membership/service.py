@@ -199,9 +199,11 @@ class Membership:
 
         Raises:
             Conflict: The node is already a member, or the join listener's port is in use.
+            InvalidInput: The node's name has the form of a node ID.
         """
         async with self._lock:
             self._require_no_member()
+            certificates.check_member_name(self._name)
             # Bound first, so that a port conflict leaves the node unchanged.
             listener = self._bind_listener()
             now = self._clock()

@@ -131,3 +131,12 @@ def test_full_revocation_list_fits_a_message_and_refuses_more(network: InMemoryN
     assert len(full.document) < 0.8 * MAX_MESSAGE_BYTES
     with pytest.raises(Conflict, match="full"):
         full.add(FIRST, network.authority.key)
+
+
+def test_name_cannot_pass_for_an_allowed_id(network: InMemoryNetwork) -> None:
+    a, b = network.add_member("a"), network.add_member("b")
+    a.access_lists = AccessLists(allow=frozenset({b.member.id}))
+    key = certificates.generate_key().public_key()
+    minted = network.authority.issue(key, b.member.id, admin=False, now=NOW, lifetime=timedelta(days=1))
+    with pytest.raises(Unauthorized):
+        a.admit(minted)
