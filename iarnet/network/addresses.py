@@ -9,6 +9,7 @@ import ipaddress
 import re
 import socket
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from itertools import islice
 
@@ -44,6 +45,8 @@ _METADATA_NETWORKS = tuple(
 )
 _THIS_NETWORK = ipaddress.IPv4Network("0.0.0.0/8")
 _FORMAT_PROBLEM = "is not of the form host:port"
+# A lookup cannot be cancelled. In the default executor, names with a silent DNS server would stall the whole node.
+_RESOLVER_THREADS = ThreadPoolExecutor(16, thread_name_prefix="peer-dns")
 
 
 def parse_peer_address(text: str, *, allow_loopback: bool = True) -> SocketAddress:
@@ -102,7 +105,9 @@ async def resolve_peer_address(text: str, *, allow_loopback: bool = True, timeou
         return [str(address)]
     try:
         async with asyncio.timeout(timeout_s):
-            found = await asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
+            found = await asyncio.get_running_loop().run_in_executor(
+                _RESOLVER_THREADS, socket.getaddrinfo, host, port, socket.AF_UNSPEC, socket.SOCK_STREAM
+            )
     except (OSError, UnicodeError) as error:
         raise NodeUnreachable(
             f"Cannot resolve the peer's host name {host}.",

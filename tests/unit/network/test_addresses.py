@@ -1,13 +1,15 @@
 """The validator of untrusted peer addresses."""
 
+import asyncio
 import itertools
 import socket
+import threading
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from iarnet.errors import InvalidInput
+from iarnet.errors import InvalidInput, NodeUnreachable
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address, resolve_peer_address
 
 
@@ -83,3 +85,14 @@ async def test_name_that_resolves_to_a_metadata_address_is_refused(monkeypatch: 
     monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest: resolve("169.254.169.254", *rest))
     with pytest.raises(InvalidInput, match=r"resolves to 169\.254\.169\.254:80"):
         await resolve_peer_address("rebinding.test:80")
+
+
+async def test_hanging_lookups_do_not_block_other_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    released = threading.Event()
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_: released.wait())
+    lookups = [resolve_peer_address(f"host-{number}.test:80", timeout_s=0.2) for number in range(64)]
+    try:
+        assert {type(error) for error in await asyncio.gather(*lookups, return_exceptions=True)} == {NodeUnreachable}
+        await asyncio.wait_for(asyncio.to_thread(int), 20)
+    finally:
+        released.set()
