@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Any
 
-from sqlalchemy import Connection, Row, bindparam, delete, select, text
+from sqlalchemy import Connection, Row, Text, bindparam, delete, select, text, type_coerce
 
 from iarnet.models.app import AppEvent
 from iarnet.store.base import Clock
@@ -13,7 +13,7 @@ from iarnet.store.statements import select_rows, upsert_row
 from iarnet.store.tables import build_logs, events
 
 BUILD_LOG_LINES = 2000
-MAX_NODE_EVENTS = 10_000
+MAX_PEER_EVENTS = 10_000
 """Other nodes cause these events, so their number is limited."""
 
 _INSERT_EVENT = events.insert().returning(events.c.id)
@@ -23,6 +23,8 @@ _EVENTS_AFTER = (
     .order_by(events.c.id)
     .limit(bindparam("limit"))
 )
+# Quotes within a JSON string are escaped, so a peer's text cannot match.
+_IS_PEER_EVENT = (events.c.app == "") & type_coerce(events.c.event, Text).contains('"kind":"peer.')
 _BUILD_LOG = select(build_logs.c.lines)
 _BUILD_LOGS_SINCE = select(build_logs.c.component, build_logs.c.lines).where(
     build_logs.c.written_at >= bindparam("since")
@@ -83,11 +85,11 @@ def insert_events(connection: Connection, added: Sequence[AppEvent]) -> list[int
     return [connection.execute(_INSERT_EVENT, row).scalar_one() for row in rows]
 
 
-def prune_node_events(connection: Connection) -> None:
-    """Delete all but the newest `MAX_NODE_EVENTS` events that belong to no application."""
-    newest_first = select(events.c.id).where(events.c.app == "").order_by(events.c.id.desc())
-    if last := connection.scalar(newest_first.offset(MAX_NODE_EVENTS).limit(1)):
-        connection.execute(delete(events).where(events.c.app == "", events.c.id <= last))
+def prune_peer_events(connection: Connection) -> None:
+    """Delete all but the newest `MAX_PEER_EVENTS` events about peers. The record of membership changes stays."""
+    newest_first = select(events.c.id).where(_IS_PEER_EVENT).order_by(events.c.id.desc())
+    if last := connection.scalar(newest_first.offset(MAX_PEER_EVENTS).limit(1)):
+        connection.execute(delete(events).where(_IS_PEER_EVENT, events.c.id <= last))
 
 
 def _row_to_event(row: Row[Any]) -> AppEvent:

@@ -97,17 +97,18 @@ async def test_hostile_text_is_stored_and_kept_out_of_event_messages(store):
 
 
 async def test_peer_is_not_stored_if_its_event_cannot_be(store, monkeypatch):
-    monkeypatch.setattr(peers, "prune_node_events", lambda _: 1 / 0)
+    monkeypatch.setattr(peers, "prune_peer_events", lambda _: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         await store.peers.record("here", [build_peer("a")])
     assert (await store.peers.list_peers("here"), await list_kinds(store), await store.events.list()) == ([], [], [])
 
 
-async def test_only_node_events_are_pruned(store, clock, monkeypatch):
-    monkeypatch.setattr(events, "MAX_NODE_EVENTS", 2)
+async def test_only_peer_events_are_pruned(store, clock, monkeypatch):
+    monkeypatch.setattr(events, "MAX_PEER_EVENTS", 2)
     await store.events.add(AppEvent(time=clock(), app="shop", kind="app.created", message=""))
+    await store.events.add(AppEvent(time=clock(), app="", kind="network.node_revoked", message='"kind":"peer.'))
     await store.peers.record("here", [build_peer(name) for name in "abcd"])
-    assert [event.data.get("peer_name") for event in await store.events.list()] == [None, "c", "d"]
+    assert [event.data.get("peer_name") for event in await store.events.list()] == [None, None, "c", "d"]
 
 
 async def test_cursor_outside_the_feed_resynchronizes(store, monkeypatch):
