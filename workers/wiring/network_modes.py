@@ -7,11 +7,11 @@ from datetime import datetime
 from typing import Protocol
 
 from api.rpc.peer import PeerServicer
-from iarnet.config.sections import SocketAddress, is_loopback
+from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import NodeUnreachable
 from iarnet.models.network import NodeInfo, Peer
-from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses
+from iarnet.network.addresses import MAX_ADDRESSES
 from iarnet.network.base import NodeCredentials, PeerSink
 from iarnet.network.engine import GossipEngine
 from iarnet.network.transport.dialer import GrpcDialer
@@ -141,8 +141,7 @@ class MemberMode:
         return await self.engine.ping(node_id)
 
     def answer_peers(self, known_peers: Sequence[str], host: str) -> Sequence[str]:
-        """Try a member's addresses, and return those of live members."""
-        self.engine.add_addresses(filter_peer_addresses(known_peers, allow_loopback=is_loopback(host)))
+        """Return the addresses of live members. The caller's are ignored, so that it cannot direct dials."""
         live = (peer.info.address for peer in self.list_peers() if peer.status == "alive")
         return [address for address in (self._info.address, *live) if address][:MAX_ADDRESSES]
 
