@@ -15,6 +15,7 @@ from iarnet.errors import IarnetError, Unauthorized
 from iarnet.models.access import Action, Principal, Resource
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE, PEER_SERVICE_NAMES
 from iarnet.network.transport.listener import add_peer_methods
+from iarnet.network.transport.server_limits import RequestReader, create_connection_limits
 from iarnet.network.transport.status import abort_with_error
 from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer, add_CodeAnalysisServiceServicer_to_server
 
@@ -39,11 +40,9 @@ REQUIRED_PERMISSIONS: dict[str, tuple[Action, Resource]] = {
 _OPTIONS = (
     *CONNECTION_OPTIONS,
     ("grpc.so_reuseport", 0),
-    # One connection cannot take all slots.
     ("grpc.max_concurrent_streams", 16),
     ("grpc.max_connection_idle_ms", 300_000),
 )
-_MAX_CONCURRENT_RPCS = 64
 
 _Continuation = Callable[[grpc.HandlerCallDetails], Awaitable[grpc.RpcMethodHandler | None]]
 
@@ -55,7 +54,7 @@ async def create_grpc_server(
 ) -> grpc.aio.Server:
     """Create a server with the given services. The caller binds a port and starts it."""
     server = grpc.aio.server(
-        interceptors=[_AuthInterceptor(authenticate)], options=_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS
+        interceptors=[_AuthInterceptor(authenticate)], options=(*_OPTIONS, *create_connection_limits())
     )
     services = []
     if analysis:
@@ -84,6 +83,7 @@ async def abort_rpc_on_error(context: grpc.aio.ServicerContext) -> AsyncIterator
 class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
     def __init__(self, authenticate: Authenticator) -> None:
         self._authenticate = authenticate
+        self._reader = RequestReader()
 
     async def intercept_service(
         self, continuation: _Continuation, handler_call_details: grpc.HandlerCallDetails
@@ -91,7 +91,7 @@ class _AuthInterceptor(grpc.aio.ServerInterceptor):  # type: ignore[misc]
         method = handler_call_details.method
         handler = await continuation(handler_call_details)
         if method in PUBLIC_METHODS:
-            return handler
+            return handler and self._reader.wrap_handler(handler)
         try:
             principal = self._identify_principal(handler_call_details.invocation_metadata)
             # Clients rely on UNIMPLEMENTED for unknown methods, for example to choose a reflection version.

@@ -5,6 +5,7 @@ import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import datetime
+from functools import partial
 
 import grpc
 import structlog
@@ -15,20 +16,19 @@ from iarnet.network.base import Link, NodeCredentials, TlsIdentity
 from iarnet.network.transport import handshake
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE_NAMES
 from iarnet.network.transport.link import StreamLink
+from iarnet.network.transport.server_limits import RequestReader, create_connection_limits
 from iarnet.network.transport.status import abort_with_error
 from iarnet.rpc.peer_pb2 import Frame
 
 MAX_LINKS_PER_MEMBER = 8
 """A member needs one link. The others allow for half-open links that keepalives have not closed yet."""
 
-_MAX_CONCURRENT_RPCS = 2048
 _HELLO_TIMEOUT_S = 10.0
 _SERVER_OPTIONS = (
     *CONNECTION_OPTIONS,
     # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
     ("grpc.so_reuseport", 0),
     ("grpc.max_concurrent_streams", 32),
-    ("grpc.server_handshake_timeout_ms", 10_000),
     # A revoked member can still complete TLS, but it cannot keep a call open, and so loses the connection.
     ("grpc.max_connection_idle_ms", 10_000),
 )
@@ -47,12 +47,15 @@ def create_member_server(
         credentials: Decides who is admitted.
         serve_link: Uses an incoming link, which is closed when it returns.
         clock: Returns the current time.
-        methods: Further methods of the peer service, by name. Each must call `admit_caller`.
+        methods: Further unary methods of the peer service, by name. Each must call `admit_caller`, because the
+            caller may be revoked while its request is on the way.
     """
-    server = grpc.aio.server(options=_SERVER_OPTIONS, maximum_concurrent_rpcs=_MAX_CONCURRENT_RPCS)
+    server = grpc.aio.server(options=(*_SERVER_OPTIONS, *create_connection_limits()))
     acceptor = _LinkAcceptor(credentials, serve_link, clock)
     link = grpc.stream_stream_rpc_method_handler(acceptor.accept, Frame.FromString, Frame.SerializeToString)
-    add_peer_methods(server, {"Link": link, **(methods or {})})
+    reader, admit = RequestReader(), partial(admit_caller, credentials=credentials)
+    unary = {name: reader.wrap_handler(handler, admit) for name, handler in (methods or {}).items()}
+    add_peer_methods(server, {"Link": link, **unary})
     return server
 
 
