@@ -239,11 +239,11 @@ def _build_app() -> typer.Typer:
         ),
         _build_group(
             "peers",
-            "List and check the other nodes.",
+            "List, add and test the other nodes.",
             ls=peers.list_peers,
             add=peers.add_peer,
-            check=peers.check_peer,
-            remove=peers.remove_peer,
+            test=peers.check_peer,
+            rm=peers.remove_peer,
         ),
     ):
         root.add_typer(group, name=group.info.name)

@@ -74,7 +74,7 @@ def test_added_peer_is_unverified_and_survives_a_restart(start_node: StartNode) 
 
     listing = observer.ok("peers")
     assert (address in listing.out, "iarnet network join" in listing.err) == (True, True)
-    assert "answered in" in observer.ok("peers", "check", peer.name).out
+    assert "answered in" in observer.ok("peers", "test", peer.name).out
     wait_for_providers(observer, [(peer.name, "unverified")])
     assert f"{peer.name}/local-docker" in observer.ok("providers").out
 
@@ -85,7 +85,7 @@ def test_added_peer_is_unverified_and_survives_a_restart(start_node: StartNode) 
         [address],
         ["peer.joined"],
     )
-    assert observer.ok("--json", "peers", "remove", peer.name).json == {"addresses": [address], "is_listed": True}
+    assert observer.ok("--json", "peers", "rm", peer.name).json == {"addresses": [address], "is_listed": True}
 
 
 def test_member_and_its_providers_are_followed_through_its_life(start_node: StartNode) -> None:
@@ -104,7 +104,7 @@ def test_member_and_its_providers_are_followed_through_its_life(start_node: Star
     peer.kill()
     wait_for_statuses(observer, {peer.name: "dead", witness.name: "active"})
     wait_for_providers(observer, [])
-    assert observer.cli("peers", "check", peer.name).code == 1
+    assert observer.cli("peers", "test", peer.name).code == 1
 
     # The witness tells the restarted observer about the dead peer.
     observer.kill()

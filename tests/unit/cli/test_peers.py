@@ -46,7 +46,7 @@ def test_list_shows_status_role_and_round_trip_time(call, record):
     assert "iarnet network join TOKEN" in result.stderr
 
 
-@pytest.mark.parametrize("command", ["peers", "providers", "events", "peers check id-x"])
+@pytest.mark.parametrize("command", ["peers", "providers", "events", "peers test id-x"])
 @pytest.mark.parametrize("as_json", [False, True])
 def test_text_from_peers_cannot_control_the_terminal(call, record, command, as_json):
     provider = build_provider(HOSTILE, type=HOSTILE, host=HOSTILE)
@@ -73,13 +73,13 @@ def test_watch_prints_only_changes(call, record, monkeypatch):
 
 def test_check_fails_if_the_peer_does_not_answer(call, record):
     record(build_peer("a"))
-    silent, own = call("peers", "check", "a"), call("peers", "check", "here")
+    silent, own = call("peers", "test", "a"), call("peers", "test", "here")
     assert (silent.exit_code, "unreachable: The peer did not answer." in silent.stdout) == (1, True)
     assert (own.exit_code, "active allocations: 0" in own.stdout) == (0, True)
 
 
 def test_remove_forgets_only_a_peer_that_is_gone(call, record):
     record(build_peer("a"), build_peer("b", status="left"))
-    assert "would be discovered again" in call("peers", "remove", "a").stderr
-    assert call("peers", "remove", "b").stdout == "Removed peer b.\n"
+    assert "would be discovered again" in call("peers", "rm", "a").stderr
+    assert call("peers", "rm", "b").stdout == "Removed peer b.\n"
     assert [peer["info"]["name"] for peer in json.loads(call("peers", "--json").stdout)["peers"]] == ["a"]
