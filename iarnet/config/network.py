@@ -2,7 +2,7 @@
 
 from typing import Annotated
 
-from pydantic import AfterValidator, Field
+from pydantic import AfterValidator, Field, SecretStr
 
 from iarnet.config.sections import ListenAddressOrNone, SocketAddress, parse_address
 from iarnet.models.base import Value
@@ -38,8 +38,8 @@ _AdvertisedAddress = Annotated[str, AfterValidator(_validate_optional_address)]
 class NetworkSettings(Value):
     """Membership, addresses and access lists."""
 
-    join_token: str = Field(
-        default="", repr=False, description="token with which the node joins a network by itself at startup"
+    join_token: Annotated[SecretStr | None, AfterValidator(lambda token: token or None)] = Field(
+        default=None, description="token with which the node joins a network by itself at startup"
     )
     advertise_addr: _AdvertisedAddress = Field(
         default="",

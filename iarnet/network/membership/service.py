@@ -271,7 +271,7 @@ class Membership:
                 await self.hooks.announce_departure()
             await self._close_listener()
             try:
-                self._files.update(enrollment=None, spent_tokens=self._add_spent_token(self._settings.join_token))
+                self._files.update(enrollment=None, spent_tokens=self._add_spent_token(self._join_token))
             except StoreUnavailable:
                 # The node is still a member. New credentials restart gossip, which takes back the announcement.
                 await self._become_member()
@@ -496,8 +496,12 @@ class Membership:
     def _add_spent_token(self, token: str) -> tuple[str, ...]:
         return tuple(sorted({*self._files.state.spent_tokens, *([hash_token(token)] if token else [])}))
 
+    @property
+    def _join_token(self) -> str:
+        return self._settings.join_token.get_secret_value() if self._settings.join_token else ""
+
     def _get_unused_token(self) -> str:
-        token = self._settings.join_token
+        token = self._join_token
         return "" if hash_token(token) in self._files.state.spent_tokens else token
 
     async def _become_member(self, listener: JoinListener | None = None) -> None:

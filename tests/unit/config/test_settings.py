@@ -327,3 +327,16 @@ def test_temporal_api_key_requires_tls(tmp_path):
     assert "temporal" in raised.value.message
     settings = load_settings(None, {}, flags | {"temporal.tls.enabled": True}, cwd=tmp_path).settings
     assert str(settings.temporal.api_key_file) == "/run/key"
+
+
+@pytest.mark.parametrize("token", ["iarnet1.truncated", "without-its-prefix"])
+def test_malformed_join_token_is_masked(tmp_path, token):
+    environ = {"HOME": str(tmp_path), "IARNET_NETWORK__JOIN_TOKEN": token}
+    settings = load_settings(None, environ, {}, cwd=tmp_path).settings
+    assert get_config_value(settings, "network.join_token") == "***"
+    assert token not in repr(settings) + settings.model_dump_json()
+
+
+def test_empty_join_token_is_unset(tmp_path):
+    environ = {"HOME": str(tmp_path), "IARNET_NETWORK__JOIN_TOKEN": ""}
+    assert load_settings(None, environ, {}, cwd=tmp_path).settings.network.join_token is None
