@@ -1,6 +1,7 @@
 """Recovery of activities that a crashed process held. Without it, the tests would wait a minute for the timeout."""
 
 from datetime import timedelta
+from typing import Any
 
 import pytest
 from google.protobuf.duration_pb2 import Duration
@@ -16,6 +17,7 @@ from temporalio.api.workflowservice.v1 import (
 from temporalio.client import Client
 
 from activities.options import SHARED_TASK_QUEUE
+from workers.recovery import stale_activities
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 
 pytestmark = pytest.mark.timeout(50)
@@ -44,6 +46,25 @@ async def test_leaves_activity_of_a_live_worker_alone(isolated_client: Client, h
     await recover_as(isolated_client, "node@2")
     description = await isolated_client.get_workflow_handle("any").describe()
     assert [activity.attempt for activity in description.raw_description.pending_activities] == [1]
+
+
+async def test_leaves_a_retry_alone_that_starts_during_recovery(
+    isolated_client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await schedule_activity(isolated_client)
+    await poll_activity(isolated_client, "node@1")
+    await recover_as(isolated_client, "node@2")
+    describe = stale_activities._describe
+
+    async def describe_then_start_retry(*arguments: Any) -> Any:
+        found = await describe(*arguments)
+        await poll_activity(isolated_client, "node@3")
+        return found
+
+    monkeypatch.setattr(stale_activities, "_describe", describe_then_start_retry)
+    await recover_as(isolated_client, "node@3")
+    description = await isolated_client.get_workflow_handle("any").describe()
+    assert [activity.attempt for activity in description.raw_description.pending_activities] == [2]
 
 
 async def schedule_activity(client: Client) -> None:

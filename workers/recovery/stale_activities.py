@@ -11,6 +11,8 @@ from datetime import timedelta
 from secrets import token_hex
 
 import structlog
+from temporalio.api.enums.v1 import PendingActivityState
+from temporalio.api.workflow.v1 import PendingActivityInfo
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 from temporalio.client import Client, WorkflowExecution
 from temporalio.converter import WorkflowSerializationContext
@@ -71,9 +73,15 @@ class StaleActivityRecovery:
         found = await _describe(self._client, run)
         if found is None:
             return 0
-        stale = [a.activity_id for a in found.pending_activities if self._is_previous_process(a.last_worker_identity)]
+        stale = [a.activity_id for a in found.pending_activities if self._is_stale(a)]
         await asyncio.gather(*(_fail_activity(self._client, run, activity) for activity in stale))
         return len(stale)
+
+    def _is_stale(self, activity: PendingActivityInfo) -> bool:
+        # An activity that awaits a retry still names its last worker. Failing it by ID would hit the next attempt,
+        # which this process may have started in the meantime.
+        is_waiting = activity.state == PendingActivityState.PENDING_ACTIVITY_STATE_SCHEDULED
+        return not is_waiting and self._is_previous_process(activity.last_worker_identity)
 
     def _is_previous_process(self, worker_identity: str) -> bool:
         return worker_identity.startswith(f"{self._node}@") and worker_identity != self._client.identity
