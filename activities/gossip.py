@@ -5,7 +5,8 @@ from collections.abc import Iterator
 
 from temporalio import activity
 from temporalio.client import Client
-from temporalio.exceptions import ApplicationError
+from temporalio.exceptions import ApplicationError, ApplicationErrorCategory
+from temporalio.service import RPCError, RPCStatusCode
 
 from iarnet.models.peer_feed import (
     MAX_BATCH_BYTES,
@@ -34,7 +35,7 @@ class GossipActivities:
 
     @activity.defn
     async def follow_peers(self, request: FollowPeersInput) -> None:
-        """Signal the changes after the cursor to the calling workflow, indefinitely.
+        """Signal the changes after the cursor to the calling workflow, until that has ended.
 
         The cursor is saved in the heartbeat details, so a retry resumes near it; the workflow drops duplicates.
 
@@ -52,9 +53,16 @@ class GossipActivities:
             activity.heartbeat(cursor)
             found = await self._peers.read_changes(request.node, cursor, wait_s=_HEARTBEAT_INTERVAL_S)
             if self._attachments[request.node] is not attachment:
-                raise ApplicationError("A newer attempt follows the feed.", type="Superseded")
+                raise ApplicationError(
+                    "A newer attempt follows the feed.", type="Superseded", category=ApplicationErrorCategory.BENIGN
+                )
             for batch in split_batch(found):
-                await run.signal("peer_changes", batch)
+                try:
+                    await run.signal("peer_changes", batch)
+                except RPCError as error:
+                    if error.status != RPCStatusCode.NOT_FOUND:
+                        raise
+                    return
                 cursor = batch.cursor
                 await asyncio.sleep(_BATCH_INTERVAL_S)
 

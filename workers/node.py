@@ -63,7 +63,12 @@ from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import format_docs_url, run_api_server
 from workers.process.grpc_server import GrpcServers, run_grpc_server
 from workers.process.roles import ProcessRole
-from workers.recovery.missing_workflows import ensure_gossip, is_workflow_running, start_missing_workflows
+from workers.recovery.missing_workflows import (
+    ensure_gossip,
+    is_workflow_running,
+    run_gossip_restart_loop,
+    start_missing_workflows,
+)
 from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_identity
 from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
@@ -232,6 +237,8 @@ async def _start_workers(
         stack.callback(
             asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel
         )
+    if role == "node":
+        stack.callback(asyncio.create_task(run_gossip_restart_loop(client, settings.node_name)).cancel)
     return await _recover(settings, role, adapters.store, watch_activities, client, recovery)
 
 

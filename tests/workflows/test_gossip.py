@@ -26,7 +26,8 @@ from tests.peers import LAST_SEEN, build_peer
 from tests.stores import new_store
 from workers import pools
 from workers.payload_codec import create_data_converter
-from workers.recovery.missing_workflows import ensure_gossip
+from workers.process.grpc_server import run_in_background
+from workers.recovery.missing_workflows import ensure_gossip, run_gossip_restart_loop
 from workers.temporal.input_authentication import InputAuthenticationInterceptor
 
 clock = partial(datetime.now, UTC)
@@ -219,3 +220,23 @@ async def test_workflow_of_a_former_name_is_cancelled(client: Client, store: Sql
     await old.gossip.terminate()
     await client.get_workflow_handle(f"gossip.{old.name}-new").terminate()
     assert any(e.HasField("workflow_execution_cancel_requested_event_attributes") for e in events) == is_only_node
+
+
+@pytest.mark.parametrize("end", ["terminate", "cancel"])
+async def test_ended_workflow_is_started_again(client: Client, store: SqlStore, end: str) -> None:
+    node = Node(client, store)
+
+    async def has_provider() -> bool:
+        return await node.list_provider_nodes() == ["a"]
+
+    async def has_ended() -> bool:
+        return (await node.gossip.describe()).close_time is not None
+
+    async with node.run():
+        await getattr(node.gossip, end)()
+        await until(has_ended)
+        await node.record([build_peer("a")], [])
+        async with run_in_background(run_gossip_restart_loop(node.client, node.name, 0.1), "restart loop"):
+            await until(has_provider)
+            await node.record([build_peer("b")], [])
+            assert (await node.wait_for_cursor(2)).tables.peers == 2

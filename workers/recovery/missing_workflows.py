@@ -1,4 +1,4 @@
-"""Starts missing workflows once, when a node starts."""
+"""Starts missing workflows when a node starts, and `Gossip` also while it runs."""
 
 import asyncio
 from collections.abc import Container, Sequence
@@ -28,6 +28,7 @@ _WATCHED_STATUSES = ("running", "degraded", "failed")
 _CHANGING_STATUSES = ("deploying", "stopping", "deleting")
 # Checking a thousand applications sequentially would delay startup by seconds.
 _CONCURRENCY = 32
+_GOSSIP_CHECK_INTERVAL_S = 10.0
 
 
 async def ensure_provider_watch(client: Client, info: ProviderInfo, *, added: bool = False) -> None:
@@ -70,6 +71,18 @@ async def ensure_gossip(
         static_summary=f"Follow the peers of {node}",
         task_timeout=WORKFLOW_TASK_TIMEOUT,
     )
+
+
+async def run_gossip_restart_loop(client: Client, node: str, interval_s: float = _GOSSIP_CHECK_INTERVAL_S) -> None:
+    """Start the `gossip.{node}` workflow again whenever it has ended. Runs until cancelled."""
+    while True:
+        await asyncio.sleep(interval_s)
+        try:
+            if not await is_workflow_running(client, f"gossip.{node}"):
+                log.warning("gossip workflow has ended; starting it again", workflow=f"gossip.{node}")
+                await ensure_gossip(client, node)
+        except RPCError as error:
+            log.debug("checking the gossip workflow failed", problem=error.message)
 
 
 async def start_missing_workflows(
