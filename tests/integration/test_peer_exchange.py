@@ -11,6 +11,7 @@ from typing import Any
 
 import grpc
 import pytest
+from structlog.testing import capture_logs
 
 from api.rpc.peer import PeerServicer
 from api.rpc.server import create_grpc_server
@@ -123,6 +124,22 @@ async def test_chain_converges_and_spreads_news_without_waiting_for_the_interval
     await wait_for(
         lambda: sum(not n.table.peers["id-n0"].info.providers for n in nodes[1:]) >= 3, "the fan-out knows"
     )
+
+
+async def test_failure_of_a_configured_address_is_logged_at_once_and_only_once(start: Start) -> None:
+    address = find_free_address()
+    with capture_logs() as logs:
+        a = await start("a", address, interval_s=0.05)
+        contact = a.exchange._book.contacts[address]
+        await wait_for(lambda: contact.failures >= 1, "the first exchange has failed")
+        assert [entry["event"] for entry in logs] == ["peer exchange failed"]
+        await wait_for(lambda: contact.failures >= 5, "more exchanges have failed")
+        await start("b", address=address)
+        await wait_for(lambda: contact.is_working, "b has answered")
+    assert [(entry["event"], entry["address"]) for entry in logs] == [
+        ("peer exchange failed", address),
+        ("peer exchange recovered", address),
+    ]
 
 
 async def test_dead_peer_is_marked_and_returns(start: Start) -> None:

@@ -42,6 +42,7 @@ class Contact:
         node_id: The node that answered here, or empty.
         failures: Consecutive failed exchanges.
         due_at: When the next exchange starts; infinite if none is scheduled.
+        is_reported: Whether the current failures have been logged.
     """
 
     address: str
@@ -53,6 +54,7 @@ class Contact:
     attempted_at: float = -math.inf
     due_at: float = -math.inf
     is_busy: bool = False
+    is_reported: bool = False
 
     @property
     def is_working(self) -> bool:
@@ -113,6 +115,10 @@ class AddressBook:
     def find_next_due(self) -> float:
         """Return when the next exchange is due."""
         return min((c.due_at for c in self.contacts.values() if not c.is_busy), default=math.inf)
+
+    def is_configured(self, contact: Contact) -> bool:
+        """Return whether an operator gave this address."""
+        return contact.address in self._configured
 
     def has_room_for(self, contact: Contact) -> bool:
         """Return whether a node that answered at this address may become a peer."""

@@ -173,11 +173,8 @@ class PlaintextExchange:
         return [self._own.address, *chosen] if self._own.address else chosen
 
     async def _try_exchange(self, contact: Contact) -> None:
-        try:
+        with suppress(IarnetError):
             await self._exchange(contact)
-        except IarnetError as error:
-            if contact.source is None and contact.failures == _FAILURES_UNTIL_DEAD:
-                log.warning("peer exchange failed", address=contact.address, reason=error.message, hint=error.hint)
 
     async def _exchange(self, contact: Contact) -> str:
         """Exchange with an address, record the result, and return the ID of the node that answered."""
@@ -187,8 +184,8 @@ class PlaintextExchange:
                 contact.address, self._own, others, allow_loopback=contact.allow_loopback
             )
             self._accept(contact, result)
-        except IarnetError:
-            self._record_failure(contact)
+        except IarnetError as error:
+            self._record_failure(contact, error)
             raise
         finally:
             self._has_work.set()
@@ -214,6 +211,9 @@ class PlaintextExchange:
                 return
             previous.node_id = ""
         is_news = not contact.is_working
+        if contact.is_reported:
+            contact.is_reported = False
+            log.info("peer exchange recovered", address=contact.address)
         self._book.record_success(contact, node_id, now)
         self._callers.pop(node_id, None)
         self._update_peer(node_id, self._create_peer(result.info, rtt_s=result.rtt_s))
@@ -222,9 +222,14 @@ class PlaintextExchange:
         if is_news:
             self._start_round()
 
-    def _record_failure(self, contact: Contact) -> None:
+    def _record_failure(self, contact: Contact, error: IarnetError) -> None:
         self._client.disconnect(contact.address)
         self._book.record_failure(contact, time.monotonic())
+        # One warning per outage. Addresses that strangers named, and that never answered, get none.
+        threshold = 1 if self._book.is_configured(contact) else _FAILURES_UNTIL_DEAD
+        if contact.source is None and contact.failures >= threshold and not contact.is_reported:
+            contact.is_reported = True
+            log.warning("peer exchange failed", address=contact.address, reason=error.message, hint=error.hint)
         self._set_status(contact.node_id, "dead" if contact.failures >= _FAILURES_UNTIL_DEAD else "suspect")
 
     def _note_caller(self, info: NodeInfo, host: str) -> None:
