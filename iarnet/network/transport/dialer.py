@@ -96,7 +96,9 @@ class GrpcDialer:
                 f"The node at {address} belongs to another network: this network's CA did not issue its certificate."
             )
             return Unauthorized(
-                message, where=address, hint=f"Check the address. To move the node here: {_JOIN_HINT}"
+                message,
+                where=address,
+                hint=f"Check the address. To move the node here, run `iarnet network leave` on it. {_JOIN_HINT}",
             )
         if failure.code() == grpc.StatusCode.UNIMPLEMENTED:
             message = f"The node at {address} uses another protocol version: it does not serve {PEER_SERVICE}."
