@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.certificate_signer import Signer
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.e2e.gossip_state import query_state
 from tests.e2e.harness import NodeProcess, until
@@ -126,6 +127,26 @@ def test_member_and_its_providers_are_followed_through_its_life(start_node: Star
         lambda: query_state(observer).get("changes", {}).get("revoked") == 1, "the workflow has applied all changes"
     )
     assert query_state(observer)["tables"] == {"peers": 1, "providers": 0}
+
+
+def test_nodes_with_tls_are_told_to_form_a_network(start_node: StartNode, tmp_path: Path) -> None:
+    key, certificate = tmp_path / "key.pem", tmp_path / "certificate.pem"
+    for path, text in zip((certificate, key), Signer().sign("localhost"), strict=True):
+        path.write_text(text)
+    tls = {
+        "IARNET_GRPC__TLS__ENABLED": "true",
+        "IARNET_GRPC__TLS__CERT_FILE": str(certificate),
+        "IARNET_GRPC__TLS__KEY_FILE": str(key),
+    }
+    first = start_node(**tls)
+    second = start_node(**tls, IARNET_INITIAL_PEERS=first.extra["IARNET_PEER_LISTEN_ADDR"])
+    until(lambda: "its peer port uses TLS" in second.ok("network", "status").out, "the problem is reported")
+    assert "`grpc.tls`" in second.cli("peers", "add", first.extra["IARNET_PEER_LISTEN_ADDR"]).err
+    assert "uses TLS" not in first.ok("network", "status").out, "a node that looks for no peers has no problem"
+
+    second.ok("network", "join", first.ok("--json", "network", "init").json["token"])
+    wait_for_statuses(first, {second.name: "active"})
+    assert "its peer port uses TLS" not in second.ok("network", "status").out
 
 
 def test_node_with_another_id_than_configured_does_not_start(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ import structlog
 
 from iarnet.config.sections import SocketAddress, is_loopback
 from iarnet.config.settings import Settings
-from iarnet.errors import Conflict, IarnetError, NodeUnreachable, PortTaken, StoreUnavailable
+from iarnet.errors import Conflict, IarnetError, InvalidConfig, NodeUnreachable, PortTaken, StoreUnavailable
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
@@ -184,6 +184,7 @@ class NetworkService:
             self._mode = self._member_mode = self._published = None
             self.advertised_address = ""
             self._problems.pop("port", None)
+            self._problems.pop("tls", None)
 
     async def _prepare_peer_table(self, credentials: NodeCredentials | None) -> list[str]:
         """Forget the peers of another mode, and return the addresses of members that an earlier process knew."""
@@ -248,7 +249,8 @@ class NetworkService:
         waiters, self._waiters = self._waiters, []
         try:
             await self._publish(mode)
-            mode.configure_addresses(await self._list_configured_addresses())
+            mode.configure_addresses(addresses := await self._list_configured_addresses())
+            self._check_tls(has_addresses=bool(addresses))
         except StoreUnavailable as error:
             log.debug("refreshing the node's description failed", reason=error.message)
         finally:
@@ -257,6 +259,21 @@ class NetworkService:
         with suppress(TimeoutError):
             async with asyncio.timeout(_REFRESH_INTERVAL_S):
                 await self._needs_refresh.wait()
+
+    def _check_tls(self, *, has_addresses: bool) -> None:
+        """Report that TLS hides a node outside a network from its peers, if it looks for any."""
+        settings = self._settings
+        seeks_peers = has_addresses or (settings.discovery.enabled and settings.discovery.method)
+        if self._member_mode or not (seeks_peers and settings.grpc_tls.enabled and settings.peer_address):
+            self._problems.pop("tls", None)
+        elif "tls" not in self._problems:
+            message = (
+                "Other nodes cannot call this node: its peer port uses TLS, and it is not a member of a network."
+            )
+            hint = "Run `iarnet network init` on one node, and `iarnet network join TOKEN` on the others."
+            where = "grpc.tls" if settings.grpc.tls.enabled else "tls"
+            self._problems["tls"] = InvalidConfig(message, where=where, hint=hint)
+            log.warning("TLS prevents the peer exchange outside a network", key=where, hint=hint)
 
     async def _publish(self, mode: "NetworkMode") -> None:
         info, now = await self.describe_node(), time.monotonic()

@@ -97,8 +97,10 @@ def _explain_failure(failure: grpc.aio.AioRpcError, address: str) -> IarnetError
     details = failure.details() or failure.code().name
     if "Socket closed" in details or "reset by peer" in details:
         return NodeUnreachable(
-            f"The node at {address} closed the plaintext connection. A member of a network accepts only members.",
+            f"The node at {address} closed the plaintext connection. A member of a network accepts only members, "
+            "and a node with `tls` or `grpc.tls` enabled accepts peers only after it has joined a network.",
             where=address,
-            hint="Run `iarnet network token` on an admin node of its network, and `iarnet network join TOKEN` here.",
+            hint="Run `iarnet network token` on an admin node of its network, and `iarnet network join TOKEN` here. "
+            "If it has no network, run `iarnet network init` there.",
         )
     return create_unreachable_error(address, details)
