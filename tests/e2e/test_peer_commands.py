@@ -64,7 +64,7 @@ def wait_for_providers(observer: NodeProcess, expected: list[tuple[str, str]]) -
 
 def list_events(observer: NodeProcess, peer: NodeProcess) -> list[str]:
     events = get(observer, "/api/v1/node/events")["events"]
-    return [event["kind"] for event in events if event["data"]["peer_name"] == peer.name]
+    return [event["kind"] for event in events if event["data"].get("peer_name") == peer.name]
 
 
 def test_added_peer_is_unverified_and_survives_a_restart(start_node: StartNode) -> None:
