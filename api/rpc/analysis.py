@@ -16,6 +16,7 @@ from iarnet.rpc.analysis_pb2_grpc import CodeAnalysisServiceServicer
 from iarnet.sources.base import SourceTree
 
 _THREADS = 2
+MAX_CONCURRENT_ANALYSES = 32
 
 
 class AnalysisServicer(CodeAnalysisServiceServicer):
@@ -25,12 +26,16 @@ class AnalysisServicer(CodeAnalysisServiceServicer):
         self._projects = projects
         self._analyze = analyze
         self._threads = ThreadPoolExecutor(_THREADS, thread_name_prefix="analysis")
+        self._slots = asyncio.Semaphore(MAX_CONCURRENT_ANALYSES)
 
     async def AnalyzeCode(
         self, request: CodeAnalysisRequest, context: grpc.aio.ServicerContext
     ) -> CodeAnalysisResponse:
         """Analyze `project_path`, with a warning if no component has the expected language or framework."""
-        async with abort_rpc_on_error(context):
+        if self._slots.locked():
+            message = f"{MAX_CONCURRENT_ANALYSES} analyses are already running or waiting. Retry later."
+            await context.abort(grpc.StatusCode.RESOURCE_EXHAUSTED, message)
+        async with self._slots, abort_rpc_on_error(context):
             return await self._analyze_code(request)
 
     async def _analyze_code(self, request: CodeAnalysisRequest) -> CodeAnalysisResponse:
