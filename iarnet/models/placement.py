@@ -37,10 +37,15 @@ class ProviderRejection(Value):
 
 
 class ProviderAssignment(Value):
-    """The provider chosen for a component, with all scores and rejections."""
+    """The providers chosen for a component, with all scores and rejections.
+
+    `provider_id` runs the first replica. `replica_providers` has the provider of each replica, and is empty if they
+    all run on `provider_id`.
+    """
 
     component: ComponentName
     provider_id: str
+    replica_providers: tuple[str, ...] = ()
     scores: tuple[ProviderScore, ...] = ()
     rejections: tuple[ProviderRejection, ...] = ()
     reason: str = ""
@@ -52,6 +57,18 @@ class Placement(Value):
     assignments: tuple[ProviderAssignment, ...] = ()
     policy: str = "fit"
 
-    def get_provider_id(self, component: str) -> str | None:
-        """Return the ID of the provider assigned to a component, or None."""
-        return next((a.provider_id for a in self.assignments if a.component == component), None)
+    @property
+    def provider_ids(self) -> tuple[str, ...]:
+        """The sorted IDs of all providers that run a replica."""
+        return tuple(sorted({id for a in self.assignments for id in (a.provider_id, *a.replica_providers)}))
+
+    def get_provider_id(self, component: str, replica: int = 0) -> str | None:
+        """Return the ID of the provider assigned to a replica, or None if its component is not placed."""
+        assignment = next((a for a in self.assignments if a.component == component), None)
+        if assignment is None:
+            return None
+        return assignment.replica_providers[replica] if assignment.replica_providers else assignment.provider_id
+
+    def list_components(self, provider_id: str) -> list[str]:
+        """Return the names of the components that have a replica on a provider."""
+        return [a.component for a in self.assignments if provider_id in (a.provider_id, *a.replica_providers)]
