@@ -46,6 +46,8 @@ from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.network.base import PeerMethods
+from iarnet.network.calls import NodePeerCalls
 from iarnet.observability import logging
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
@@ -114,6 +116,8 @@ class NodeAdapters:
     remote_gateways: RemoteGateways
     issuers: CertificateIssuers
     monitors: ProviderMonitorRegistry
+    peer_calls: NodePeerCalls
+    peer_methods: PeerMethods
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -135,6 +139,8 @@ async def run_node(
     """
     async with AsyncExitStack() as stack:
         adapters = await _create_adapters(stack, settings)
+        if role != "node":
+            adapters.peer_calls.set_client(None)
         interceptors = await _start_tracing(stack, settings)
         worker_identity = new_worker_identity(settings.node_name)
         connected = await stack.enter_async_context(
@@ -290,6 +296,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     await secrets.check()
     token = data_directory.read_or_create_token(settings.token_file)
     logging.configure_logging(settings.logging, secrets.redact, token)
+    peer_calls, peer_methods = NodePeerCalls(), PeerMethods()
     sources = analysis.create_source_store(
         settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree
     )
@@ -317,7 +324,18 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
     return NodeAdapters(
-        owner, store, secrets, sources, providers, builder, node_gateways, remote_gateways, issuers, monitors
+        owner,
+        store,
+        secrets,
+        sources,
+        providers,
+        builder,
+        node_gateways,
+        remote_gateways,
+        issuers,
+        monitors,
+        peer_calls,
+        peer_methods,
     )
 
 

@@ -1,8 +1,9 @@
-"""Interfaces between the parts of the network: credentials, links, gossip and the peer table."""
+"""Interfaces between the parts of the network: credentials, links, gossip, the peer table and calls."""
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import Generic, Protocol, TypeVar
 
 from iarnet.models.network import Member, NodeInfo, Peer
 
@@ -11,6 +12,11 @@ PEER_SERVER_NAME = "peer.iarnet"
 
 MAX_MESSAGE_BYTES = 256 * 1024
 """The largest message on a link, after decompression."""
+
+MAX_PAYLOAD_BYTES = 8 * 1024 * 1024
+"""The largest request or response of a call to a member, and the largest message on a `PeerStream`."""
+
+CALL_TIMEOUT_S = 30.0
 
 
 @dataclass(frozen=True)
@@ -160,3 +166,104 @@ class NetworkControl(Protocol):
 
     async def ping(self, node_id: str) -> float:
         """Probe a peer now and return the round-trip time in seconds. Raises like `GossipService.ping`."""
+
+
+class PeerStream(Protocol):
+    """One end of an ordered, flow-controlled, bidirectional stream of messages. Message boundaries are kept.
+
+    One task may send while another receives. On the caller's end, `receive` raises the error of the member's handler,
+    or `NodeUnreachable` if the connection is lost. A handler is cancelled when its caller goes away.
+    """
+
+    async def send(self, data: bytes) -> None:
+        """Send a message, and wait while the other end does not read. About 256 KiB is a good size for bulk data.
+
+        Once the handler has returned, the caller's messages are discarded. Once it has failed, its error is raised.
+
+        Raises:
+            PayloadTooLarge: The message exceeds `MAX_PAYLOAD_BYTES`.
+        """
+
+    async def close_send(self) -> None:
+        """Tell the other end that no message follows. Receiving continues. Repeated calls have no effect."""
+
+    async def receive(self) -> bytes | None:
+        """Return the next message, or None after the last one. Cancelling it ends the stream.
+
+        A handler gets None after the caller's `close_send`. A caller gets None only after the handler has returned,
+        so None confirms success.
+        """
+
+    def __aiter__(self) -> AsyncIterator[bytes]:
+        """Iterate over the remaining messages."""
+
+
+class PeerCalls(Protocol):
+    """Calls the methods that members have registered in their `PeerMethods`.
+
+    Nothing is sent before TLS has proved that the member with `node_id` answers. No call is retried. An `IarnetError`
+    of the member's handler is raised with its class, `where` and `hint`. Besides, both methods raise:
+
+    - `NodeUnreachable`: this node is no member, the member is unknown or does not answer, the connection was lost, or
+      the timeout has passed. The handler may have run.
+    - `Unauthorized` or `Forbidden`: one node is revoked or denied by the other, or remote access is off.
+    - `PayloadTooLarge`: a payload exceeds `MAX_PAYLOAD_BYTES`.
+    """
+
+    async def call(
+        self,
+        node_id: str,
+        method: str,
+        payload: bytes = b"",
+        *,
+        provider_id: str = "",
+        timeout_s: float = CALL_TIMEOUT_S,
+    ) -> bytes:
+        """Call a method and return its response. A timeout or cancellation cancels the handler."""
+
+    def open_stream(
+        self, node_id: str, method: str, payload: bytes = b"", *, provider_id: str = ""
+    ) -> AbstractAsyncContextManager[PeerStream]:
+        """Open a stream for the block, which is entered once the member has accepted the caller and the method.
+
+        A stream has no deadline. Leaving the block cancels the handler if it still runs.
+        """
+
+
+CallHandler = Callable[[Member, str, bytes], Awaitable[bytes]]
+"""Receives the authenticated caller, the provider's ID and the payload, and returns the response."""
+
+StreamHandler = Callable[[Member, str, bytes, PeerStream], Awaitable[None]]
+"""Receives the arguments of a `CallHandler` and the stream, which ends when the handler returns."""
+
+_Handler = TypeVar("_Handler")
+
+
+@dataclass(frozen=True)
+class PeerMethod(Generic[_Handler]):
+    """A registered method. With `needs_remote_access`, it is refused and ended while remote access is off."""
+
+    handler: _Handler
+    needs_remote_access: bool
+
+
+@dataclass(frozen=True)
+class PeerMethods:
+    """The methods that this node offers to members, by name. Everything but the caller's identity is untrusted."""
+
+    calls: dict[str, PeerMethod[CallHandler]] = field(default_factory=dict)
+    streams: dict[str, PeerMethod[StreamHandler]] = field(default_factory=dict)
+
+    def add_call(self, name: str, handler: CallHandler, *, needs_remote_access: bool = True) -> None:
+        """Register a method for `PeerCalls.call`. Raises `ValueError` if the name is taken."""
+        self._check_name(name)
+        self.calls[name] = PeerMethod(handler, needs_remote_access)
+
+    def add_stream(self, name: str, handler: StreamHandler, *, needs_remote_access: bool = True) -> None:
+        """Register a method for `PeerCalls.open_stream`. Raises `ValueError` if the name is taken."""
+        self._check_name(name)
+        self.streams[name] = PeerMethod(handler, needs_remote_access)
+
+    def _check_name(self, name: str) -> None:
+        if name in self.calls or name in self.streams:
+            raise ValueError(f"the peer method {name!r} is already registered")
