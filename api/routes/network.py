@@ -206,14 +206,14 @@ async def revoke_node(body: RevocationBody, membership: MembershipDep, principal
 @router.patch(
     "/access-lists/{list_name}",
     operation_id="changeAccessList",
-    summary="Change the allow list or the deny list",
+    summary="Change the allow, deny or trust list",
     responses=error_responses(NotFound, Conflict, StoreUnavailable),
     dependencies=_MANAGE,
 )
 async def change_access_list(
     list_name: AccessListName, body: AccessListBody, membership: MembershipDep, principal: PrincipalDep
 ) -> MembershipStatus:
-    """Change which members this node connects with. The change persists and overrides the settings."""
+    """Change whom this node connects with or trusts with secrets. The change persists and overrides the settings."""
     await membership.change_list(list_name, add=body.add, remove=body.remove, actor=principal.name)
     return membership.describe()
 

@@ -69,3 +69,6 @@ class NetworkSettings(Value):
     deny: tuple[NodeReference, ...] = Field(
         default=(), description="names or IDs of members that this node refuses, even if they are allowed"
     )
+    trust: tuple[NodeReference, ...] = Field(
+        default=(), description="names or IDs of the members that may receive the secrets of this node's applications"
+    )

@@ -11,7 +11,7 @@ NodeReference = Annotated[
 ]
 """A node's name or ID."""
 
-AccessListName = Literal["allow", "deny"]
+AccessListName = Literal["allow", "deny", "trust"]
 
 _EXAMPLE_ID = "3390acb1-13b4-8e72-a9b2-6d6bc56c3f9d"
 
@@ -34,6 +34,7 @@ class MembershipStatus(Value):
         address: The peer address that other nodes dial; empty if the node only dials out.
         join_address: Where this admin node issues certificates, or empty.
         connected_peers: Names of the members to which a link is open.
+        trust: Names and IDs of the members that may receive this node's secrets.
         revoked: IDs of the revoked nodes.
         revocation_version: Version of the revocation list. It grows with each revoked node.
     """
@@ -50,6 +51,7 @@ class MembershipStatus(Value):
     allow_remote_access: bool
     allow: tuple[str, ...]
     deny: tuple[str, ...]
+    trust: tuple[str, ...] = ()
     revoked: tuple[str, ...] = ()
     revocation_version: int = 0
     problems: tuple[MembershipProblem, ...] = ()

@@ -129,6 +129,7 @@ def show_status(ctx: typer.Context) -> None:
         rows["Join address"] = status["join_address"] or "none"
     rows["Remote access"] = "on" if status["allow_remote_access"] else "off"
     rows |= {"Allow list": _describe_list(status, "allow"), "Deny list": _describe_list(status, "deny")}
+    rows["Trust list"] = _describe_list(status, "trust")
     session.output.print_result(status, "\n".join(f"{label + ':':15}{value}" for label, value in rows.items()))
     _print_problems(session, status)
 
@@ -178,6 +179,14 @@ def change_deny_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _
     _change_list(ctx, "deny", nodes, remove=remove)
 
 
+def change_trust_list(ctx: typer.Context, nodes: _NodesArgument = None, remove: _RemoveOption = False) -> None:
+    """Show or change the members trusted with secrets.
+
+    Components that use secrets run only on these members, whose operators can read the values.
+    """
+    _change_list(ctx, "trust", nodes, remove=remove)
+
+
 def set_remote_access(
     ctx: typer.Context,
     state: Annotated[_Switch | None, typer.Argument(metavar="on|off", show_default=False)] = None,
@@ -204,6 +213,7 @@ COMMANDS: dict[str, Callable[..., None]] = {
     "revoke": revoke_node,
     "allow": change_allow_list,
     "deny": change_deny_list,
+    "trust": change_trust_list,
     "remote-access": set_remote_access,
 }
 

@@ -1,4 +1,4 @@
-"""The allow list, the deny list and the remote-access switch: settings, and runtime changes that override them.
+"""The allow, deny and trust lists and the remote-access switch: settings, and runtime changes that override them.
 
 A runtime change is kept as a difference from the settings. It is forgotten once the settings agree with it, so that
 later edits of the settings take effect again.
@@ -13,10 +13,11 @@ from iarnet.network.membership.credentials import AccessLists
 
 
 class PolicyChanges(Value):
-    """Differences from the settings. In `allow` and `deny`, true adds an entry and false removes one."""
+    """Differences from the settings. In the lists, true adds an entry and false removes one."""
 
     allow: dict[str, bool] = {}
     deny: dict[str, bool] = {}
+    trust: dict[str, bool] = {}
     allow_remote_access: bool | None = None
 
     def set_entries(self, list_name: AccessListName, nodes: Iterable[str], *, is_listed: bool) -> "PolicyChanges":
@@ -29,12 +30,15 @@ class PolicyChanges(Value):
         return PolicyChanges(
             allow={node: listed for node, listed in self.allow.items() if listed != (node in settings.allow)},
             deny={node: listed for node, listed in self.deny.items() if listed != (node in settings.deny)},
+            trust={node: listed for node, listed in self.trust.items() if listed != (node in settings.trust)},
             allow_remote_access=None if is_redundant else self.allow_remote_access,
         )
 
     def resolve_lists(self, settings: NetworkSettings) -> AccessLists:
         """Return the lists in effect."""
-        return AccessLists(_apply(settings.allow, self.allow), _apply(settings.deny, self.deny))
+        return AccessLists(
+            _apply(settings.allow, self.allow), _apply(settings.deny, self.deny), _apply(settings.trust, self.trust)
+        )
 
     def resolve_remote_access(self, settings: NetworkSettings) -> bool:
         """Return whether remote access is on."""

@@ -27,10 +27,14 @@ _CACHED_CERTIFICATES = 16384
 
 @dataclass(frozen=True)
 class AccessLists:
-    """Node names and IDs. `deny` takes precedence, and an empty `allow` allows every member."""
+    """Node names and IDs. `deny` takes precedence, and an empty `allow` allows every member.
+
+    Only the members in `trust` may receive secrets.
+    """
 
     allow: frozenset[str] = frozenset()
     deny: frozenset[str] = frozenset()
+    trust: frozenset[str] = frozenset()
 
 
 class Credentials:

@@ -141,6 +141,10 @@ class Membership:
         """Peer addresses that an admin node named when this node joined or last renewed."""
         return self._files.enrollment.seed_addresses if self._member else ()
 
+    def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
+        """Return whether a member may receive this node's secrets. `name` must be the one in its certificate."""
+        return not self._files.state.policy_changes.resolve_lists(self._settings).trust.isdisjoint((node_id, name))
+
     def describe(self) -> MembershipStatus:
         """Return the node's identity, membership and problems."""
         lists = self._files.state.policy_changes.resolve_lists(self._settings)
@@ -152,6 +156,7 @@ class Membership:
             allow_remote_access=self.allow_remote_access,
             allow=tuple(sorted(lists.allow)),
             deny=tuple(sorted(lists.deny)),
+            trust=tuple(sorted(lists.trust)),
             problems=tuple(
                 MembershipProblem(code=error.code, message=error.message, where=error.where, hint=error.hint)
                 for error in self._list_problems()
@@ -334,7 +339,7 @@ class Membership:
         remove: Sequence[str] = (),
         actor: str = SYSTEM_ACTOR,
     ) -> None:
-        """Change the allow list or the deny list, and close the links that it excludes.
+        """Change the allow, deny or trust list, and close the links that are no longer admitted.
 
         Raises:
             NotFound: An entry in `remove` is not on the list. Nothing is changed.

@@ -1,0 +1,85 @@
+"""Sharing a provider with other members: scopes, and the leases that the owner grants."""
+
+import hashlib
+from typing import Literal
+
+from pydantic import Field
+
+from iarnet.models.base import AppName, Timestamp, Value
+
+RESERVATION_S = 60.0
+"""How long capacity or a network is held for an instance that does not exist yet."""
+
+PeerLeaseState = Literal["reserved", "active", "released", "expired", "abandoned", "evicted"]
+"""`reserved` until the first instance exists, then `active`. The other states say why the lease ended."""
+
+_LEDGER_PREFIX = "lease."
+
+
+class Scope(Value):
+    """The part of a provider that holds the applications of one origin: the node that first deployed them."""
+
+    origin_id: str
+    provider_id: str
+
+    def derive_owner(self, installation: str) -> str:
+        """Return the owner label of the scope's objects on a provider of `installation`."""
+        return f"{installation}.{_digest(self.origin_id)}"
+
+    def derive_lease_id(self, app: str) -> str:
+        """Return the ID of an application's lease in this scope."""
+        return f"{app}-{_digest(self.origin_id, self.provider_id, app)}"
+
+
+class PeerLease(Value):
+    """Permission for one application of another node to run on one of this node's providers.
+
+    Attributes:
+        origin_name: The origin's name, for display only.
+        controller_id: The node that manages the application. It may change, unlike the scope.
+        epoch: The newest epoch with which the controller deployed an instance.
+        renewed_at: The last recorded contact with the controller.
+        is_cleaned_up: The lease has ended, and nothing but its volumes is left.
+    """
+
+    id: str = Field(examples=["shop-5d41402abc4b2a76"])
+    scope: Scope
+    app: AppName
+    origin_name: str
+    controller_id: str
+    epoch: int = 0
+    state: PeerLeaseState = "reserved"
+    created_at: Timestamp
+    renewed_at: Timestamp
+    is_cleaned_up: bool = False
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the application may have instances."""
+        return self.state in ("reserved", "active")
+
+    @property
+    def workflow_id(self) -> str:
+        """The ID of the lease's workflow."""
+        return f"lease.{self.id}"
+
+    @property
+    def ledger_app(self) -> str:
+        """The application name in the ledger. It has a dot, so it is not the name of any local application."""
+        return f"{_LEDGER_PREFIX}{self.id}"
+
+
+class LeaseInput(Value):
+    """Input of the `Lease` workflow."""
+
+    lease_id: str
+    provider_id: str
+
+
+def is_borrowed(ledger_app: str) -> bool:
+    """Return whether an application name in the ledger stands for another node's application."""
+    return ledger_app.startswith(_LEDGER_PREFIX)
+
+
+def _digest(*parts: str) -> str:
+    return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:16]
