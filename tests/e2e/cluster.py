@@ -1,11 +1,15 @@
 """Members of a network as real node processes, each on its own host."""
 
+import shutil
 import signal
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+from cluster.engines import PROGRAMS, Engine, create_engine, ensure_template
+from tests.conftest import skip_missing
+from tests.contract.docker_engine import IMAGE, engine_url
 from tests.e2e.harness import until
 from tests.e2e.hosts import Host, HostedNode, Internet, create_internet
 
@@ -14,6 +18,29 @@ PEER_PORT = 50051
 
 class ClusterNode(HostedNode):
     """A node with the default peer port, and views of its network."""
+
+    engine: Engine
+    """Set by `Cluster.add_node_with_engine`."""
+
+    def kill_host(self) -> None:
+        """Cut the power: the node, Temporal, Envoy, the engine and its containers end, and nothing answers."""
+        assert self.process
+        self.host.power_off()
+        self.engine.kill()
+        self.process.wait(10)
+
+    def restart_host(self) -> None:
+        """Start the engine and the node after `kill_host`, with their data, and wait for the API."""
+        self.host.power_on()
+        self.engine.start()
+        self.engine.wait_until_up()
+        start_nodes(self)
+
+    def list_containers(self, app: str = "", *, stopped: bool = False) -> list[str]:
+        """Ask the engine for the instance names of its running containers, whichever node manages them."""
+        label = f"label=iarnet.app={app}" if app else "label=iarnet.app"
+        names = self.engine.docker("ps", f"--all={stopped}", "--filter", label, '--format={{.Label "iarnet.name"}}')
+        return sorted(names.split())
 
     def describe_membership(self) -> Any:
         return self.api("GET", "/api/v1/network").json()
@@ -49,6 +76,7 @@ class Cluster:
         self._kind = kind
         self._directory = directory
         self._nodes: list[ClusterNode] = []
+        self._engines = ExitStack()
 
     def add_node(self, host: Host | None = None, docker_url: str = "none", **extra: str) -> ClusterNode:
         """Create a node without starting it, by default on a new host that all others can reach."""
@@ -58,9 +86,29 @@ class Cluster:
         self._nodes.append(node)
         return node
 
+    def add_node_with_engine(
+        self, host: Host | None = None, images: Collection[str] = (IMAGE,), **extra: str
+    ) -> ClusterNode:
+        """Like `add_node`, with a gateway and a running engine that has these images of the machine's engine.
+
+        The host reaches no registry. All its processes are killed at the end, also if the test run is killed.
+        """
+        if not all(map(shutil.which, PROGRAMS)):
+            skip_missing(f"one of {', '.join(PROGRAMS)}")
+        host = host or self.internet.add_host()
+        template = ensure_template(engine_url(), images) if images else None
+        engine = self._engines.enter_context(create_engine(host, template))
+        engine.start()
+        engine.wait_until_up()
+        defaults = {"IARNET_GATEWAY__ENABLED": "true", "IARNET_GATEWAY__THREADS": "2"}
+        node = self.add_node(host, engine.url, **defaults | extra)
+        node.engine = engine
+        return node
+
     def close(self) -> None:
-        """Stop all nodes concurrently."""
+        """Stop all nodes concurrently, and remove their engines."""
         with ExitStack() as stack:
+            stack.push(self._engines)
             for node in self._nodes:
                 stack.callback(node.cleanup)
                 if node.process:
@@ -80,6 +128,15 @@ def start_nodes(*nodes: ClusterNode) -> None:
         node.start()
     for node in nodes:
         node.wait_until_up()
+
+
+def start_network(admin: ClusterNode, *others: ClusterNode) -> None:
+    """Start the nodes, create a network on `admin`, let the others join, and wait until all know each other."""
+    start_nodes(admin, *others)
+    admin.ok("network", "init")
+    for node in others:
+        node.ok("network", "join", admin.create_token(), "--timeout", "60s")
+    wait_for_convergence(admin, *others)
 
 
 def wait_for_statuses(observer: ClusterNode, expected: Mapping[str, str]) -> None:
