@@ -7,7 +7,6 @@ from temporalio import activity
 from activities.forced_kill import record_forced_kill
 from activities.heartbeat import auto_heartbeat
 from activities.instance_locks import InstanceLocks
-from activities.startup.readiness import wait_for_instance
 from iarnet.errors import Conflict, InstanceFailed, NotFound
 from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstancesInput
@@ -15,6 +14,7 @@ from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -128,7 +128,8 @@ class RecoveryActivities:
                 app = await self._store.apps.get(spec.app)
                 if app.status != "deploying" or await self._has_seeding_successor(spec):
                     raise
-            await provider.ensure_image(spec.image, self._images)
+            if image_store := get_image_store(provider):
+                await image_store.ensure_image(spec.image, self._images)
             # The provider rejects the instance's own epoch once the running deployment has used a newer one.
             created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
             return created.model_copy(update={"notes": ()})
@@ -150,7 +151,7 @@ class RecoveryActivities:
         The wait holds no removal lock, so an instance that is slow to start does not delay its replacement.
         """
         try:
-            instance = await wait_for_instance(provider, spec, "healthy", started, restart_interrupted=False)
+            instance = await provider.wait_ready(spec, "healthy", started)
         except InstanceFailed:
             async with self._removal_locks.get(spec.name):
                 if await self._get_spec(target) == spec:

@@ -23,6 +23,12 @@ from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.traffic import Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
+from iarnet.providers.capabilities import (
+    get_image_store,
+    get_port_inspection,
+    require_app_networks,
+    require_host_ports,
+)
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -76,7 +82,8 @@ class InstanceActivities:
         operation = op_input.operation
         async with auto_heartbeat():
             try:
-                await self._providers.get(operation.provider_id).ensure_image(operation.image, self._images)
+                if image_store := get_image_store(self._providers.get(operation.provider_id)):
+                    await image_store.ensure_image(operation.image, self._images)
             except IarnetError as error:
                 error.component = error.component or operation.component
                 raise
@@ -91,7 +98,8 @@ class InstanceActivities:
             await self._store.instances.record_intent(spec, provider.info.id, lease=spec.name)
             fault_injection.crash_if_fault_armed("instance.intended")
             try:
-                await provider.ensure_image(spec.image, self._images)
+                if image_store := get_image_store(provider):
+                    await image_store.ensure_image(spec.image, self._images)
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await provider.deploy(spec)
                     instance = deployed.model_copy(update={"notes": ()})
@@ -205,7 +213,9 @@ def _select_drain_timeout_s(spec: InstanceSpec | None, *, hold: bool) -> float:
 async def _with_listening_ports(provider: Provider, instance: Instance) -> Instance:
     """Add the TCP ports that the instance listens on now to its undeclared ports, so that others can reach them."""
     known = {port.port for port in (*instance.ports, *instance.undeclared_ports) if port.protocol == "tcp"}
-    listening = {each.port for each in await provider.list_listeners(instance.name) or () if not each.loopback}
+    inspection = get_port_inspection(provider)
+    listeners = await inspection.list_listeners(instance.name) if inspection else None
+    listening = {each.port for each in listeners or () if not each.loopback}
     found = (PortBinding(port=port) for port in sorted(listening - known))
     return instance.model_copy(update={"undeclared_ports": (*instance.undeclared_ports, *found)})
 
@@ -214,7 +224,8 @@ async def _build_services(provider: Provider, op_input: OperationInput) -> list[
     app, ports, network_size = op_input.app, op_input.operation.serves, op_input.operation.network_size
     if not ports:
         return []
-    network = await provider.ensure_network(app, max(port.address_index for port in ports) + 1, network_size)
+    address_count = max(port.address_index for port in ports) + 1
+    network = await require_app_networks(provider).ensure_network(app, address_count, network_size)
     location = {"app": app, "provider_id": provider.info.id, "subnet": network.subnet, "bridge": network.bridge}
     return [Service(**dict(port), **location, address=network.addresses[port.address_index]) for port in ports]
 
@@ -229,5 +240,6 @@ async def _wait_for_released_ports(provider: Provider, before: Sequence[Service]
     with suppress(TimeoutError):
         async with asyncio.timeout(_PORT_RELEASE_TIMEOUT_S):
             for port, transport in freed:
-                while port and not await provider.is_host_port_free(port, transport):  # noqa: ASYNC110 - external
+                host = require_host_ports(provider)
+                while port and not await host.is_host_port_free(port, transport):  # noqa: ASYNC110 - external
                     await asyncio.sleep(_PORT_POLL_INTERVAL_S)

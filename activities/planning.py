@@ -66,6 +66,7 @@ from iarnet.planning.resource_demands import (
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import Providers
+from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -355,10 +356,10 @@ class PlanningActivities:
         """Return the wanted ports that a foreign process has bound on all addresses of the provider's host."""
         served = {(port.port, port.transport) for port in snapshot.served_ports(provider_id)}
         desired = {(port.port, port.transport) for component in components for port in component.ports} - served
-        provider = self._providers.get(provider_id)
-        return {
-            host_port for host_port in desired if not await provider.is_host_port_free(*host_port, published=False)
-        }
+        if not desired:
+            return set()
+        host = require_host_ports(self._providers.get(provider_id))
+        return {host_port for host_port in desired if not await host.is_host_port_free(*host_port, published=False)}
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
         limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}

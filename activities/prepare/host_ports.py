@@ -9,6 +9,7 @@ from iarnet.models.plan import WARNING_PREFIX
 from iarnet.planning.desired_state import published_ports
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
+from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import ResourceLedger
 
@@ -59,8 +60,8 @@ class HostPortAllocator:
                 if wanted and not self.policy.allows(wanted):
                     notes.append(_range_warning(component.name, wanted, port, self._pool))
                 elif publish == "prefer" and wanted and port != wanted:
-                    host_port = (wanted, transport)
-                    free = host_port not in claims and await provider.is_host_port_free(*host_port)
+                    host_port, host = (wanted, transport), require_host_ports(provider)
+                    free = host_port not in claims and await host.is_host_port_free(*host_port)
                     notes.append(_fallback_note(component.name, wanted, port, free=free))
         return chosen, notes
 
@@ -96,7 +97,7 @@ class HostPortAllocator:
             owned = holder == (app, key) or transferable
             if owned and host_port in bound_by_app:
                 return True
-            return (owned or holder is None) and await provider.is_host_port_free(port, transport)
+            return (owned or holder is None) and await require_host_ports(provider).is_host_port_free(port, transport)
 
         async def try_claim(port: int) -> bool:
             """Claim the port. This can fail if another application claimed it after `claims` was read."""

@@ -18,6 +18,7 @@ from iarnet.planning.volume_identity import (
     keep_generated_secrets,
 )
 from iarnet.providers.base import Providers
+from iarnet.providers.capabilities import get_image_store
 from iarnet.store.base import Store
 
 _UNATTENDED_CAUSES = ("heal", "recover", "migrate", "start")
@@ -106,6 +107,7 @@ class VolumeResolver:
         active = {state.info.id for state in await self._store.providers.list_states() if state.status == "active"}
         holders = [p for p in self._providers.all() if p.info.id in active & {r.provider_id for r in records}]
         for provider in holders:
-            if (paths := await provider.list_image_volume_paths(image)) is not None:
+            image_store = get_image_store(provider)
+            if image_store and (paths := await image_store.list_image_volume_paths(image)) is not None:
                 return paths
         return None

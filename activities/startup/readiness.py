@@ -1,160 +1,23 @@
-"""Readiness polling: waits until an instance is started, healthy or completed."""
+"""Waiting for a new instance, across a restart of its engine."""
 
-import asyncio
-import time
-
-from activities.startup.port_mismatch import PortMismatchDetector
-from iarnet.analysis.generated_secrets import is_placeholder_value
-from iarnet.errors import InstanceExited, NotFound, NotReady
-from iarnet.models.component import HealthCheck
+from iarnet.errors import InstanceExited
 from iarnet.models.edge import DependencyCondition
-from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
-from iarnet.models.resources import MIB
+from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.providers.base import Provider
-
-_INITIAL_POLL_INTERVAL_S = 0.02
-_MAX_POLL_INTERVAL_S = 0.5
-_JOB_TIMEOUT_S = 1500.0
-# An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
-_MIN_UPTIME_S = 1.0
-# How long HTTP 500 is tolerated. The server has started and migrations may still be running, but a bug persists. (502
-# and 503 mean "not ready yet".)
-_SERVER_ERROR_TIMEOUT_S = 60.0
 
 
 async def wait_for_instance(
-    provider: Provider,
-    spec: InstanceSpec,
-    goal: DependencyCondition,
-    started: Instance | None = None,
-    *,
-    restart_interrupted: bool = True,
+    provider: Provider, spec: InstanceSpec, goal: DependencyCondition, started: Instance | None = None
 ) -> Instance:
-    """Poll until the instance meets `goal`, and return it. `started` is its last known state.
+    """Wait until the instance meets `goal`, as `Provider.wait_ready` does, and return it.
 
-    The polling interval grows, so that a fast start is noticed immediately and a slow one is cheap. An instance
-    without a health check is healthy after running for one second. With `restart_interrupted`, an instance that was
-    stopped externally is restarted once, because an engine restart kills starting containers.
-
-    Raises:
-        InstanceExited: The instance exited or disappeared.
-        NotReady: It did not meet the goal in time.
-        WrongPort: It listens on a different port than declared.
+    An instance that was stopped externally is started again once, because an engine restart kills starting
+    containers.
     """
-    check = spec.health or HealthCheck(type="none")
-    deadline = time.monotonic() + (_JOB_TIMEOUT_S if goal == "completed" else check.start_period_s)
-    interval_s = _INITIAL_POLL_INTERVAL_S
-    health = _StartupProbe(provider, spec, check)
-    instance = started
-    while True:
-        # Skip the inspection if the last probe saw the instance running.
-        if instance is None or goal == "completed" or instance.state != "running" or not health.last.running:
-            instance = await provider.inspect(spec.name)
-        if instance is None:
-            raise InstanceExited(
-                f"{spec.component} disappeared while it was starting.",
-                component=spec.component,
-                hint=_retry_hint(spec),
-            )
-        if instance.state == "exited" and (goal != "completed" or instance.exit_code != 0):
-            if not (instance.was_interrupted and restart_interrupted):
-                raise _exit_error(spec, instance, goal)
-            instance, restart_interrupted = await provider.deploy(spec), False
-            continue
-        if instance.state == "exited" or (goal == "started" and instance.state == "running"):
-            return instance
-        if goal == "healthy" and instance.state == "running" and await health.is_ready():
-            return instance
-        if time.monotonic() > deadline:
-            raise _timeout_error(spec, check, goal, str(health))
-        await asyncio.sleep(interval_s)
-        interval_s = min(_MAX_POLL_INTERVAL_S, interval_s * 1.3)
-
-
-class _StartupProbe:
-    """Health check state of a starting instance."""
-
-    def __init__(self, provider: Provider, spec: InstanceSpec, check: HealthCheck) -> None:
-        self._provider = provider
-        self._spec = spec
-        self._check = check
-        self._port_detector = PortMismatchDetector(provider, spec, check)
-        self._running_since = self._erroring_since = 0.0
-        self.last = ProbeResult(ready=False, detail="not probed yet")
-
-    async def is_ready(self) -> bool:
-        """Probe the running instance. Raise `NotReady` or `WrongPort` if it will never become healthy."""
-        now = time.monotonic()
-        self._running_since = self._running_since or now
-        self.last = await _probe(self._provider, self._spec.name, self._check)
-        if self.last.ready:
-            return self._check.type != "none" or time.monotonic() - self._running_since > _MIN_UPTIME_S
-        self._erroring_since = (self._erroring_since or now) if self.last.server_error else 0.0
-        if self.last.server_error and now - self._erroring_since > _SERVER_ERROR_TIMEOUT_S:
-            raise _server_error(self._spec, self.last.detail)
-        await self._port_detector.check()
-        return False
-
-    def __str__(self) -> str:
-        return f"{self.last.detail}{self._port_detector}"
-
-
-async def _probe(provider: Provider, name: str, check: HealthCheck) -> ProbeResult:
     try:
-        return await provider.probe(name, check)
-    except NotFound:
-        return ProbeResult(ready=False, running=False, detail="instance not found")
-
-
-def _retry_hint(spec: InstanceSpec) -> str:
-    """Return the retry hint, naming a variable that still has a placeholder value such as `your_token`."""
-    hint = f"Fix the cause, then run `iarnet retry {spec.app}` to resume."
-    placeholder = next(
-        (
-            variable.name
-            for variable in spec.env
-            if variable.value and not variable.secret and is_placeholder_value(variable.value)
-        ),
-        None,
-    )
-    if placeholder is None:
-        return hint
-    command = f"`iarnet retry {spec.app} --set {spec.component}.env.{placeholder}=…`"
-    return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
-
-
-def _exit_error(spec: InstanceSpec, instance: Instance, goal: DependencyCondition) -> InstanceExited:
-    mib = max(512, 2 * spec.resources.memory_bytes // MIB)
-    memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
-    hint = memory_hint if instance.was_killed else _retry_hint(spec)
-    when = "before completing" if goal == "completed" else "during startup"
-    return InstanceExited(
-        f"{spec.component} {instance.exit_description} {when}.", component=spec.component, where=spec.name, hint=hint
-    )
-
-
-def _timeout_error(spec: InstanceSpec, check: HealthCheck, goal: DependencyCondition, detail: str) -> NotReady:
-    if goal == "completed":
-        return NotReady(
-            f"{spec.component} did not complete within {_JOB_TIMEOUT_S:g} s.",
-            component=spec.component,
-            hint=_retry_hint(spec),
-        )
-    longer = f"If it needs more time: `iarnet retry {spec.app} --set {spec.component}.health.start_period=…`."
-    return _not_ready_error(
-        spec, f"is running but did not become ready within {check.start_period_s:g} s: {detail}", longer
-    )
-
-
-def _server_error(spec: InstanceSpec, detail: str) -> NotReady:
-    return _not_ready_error(spec, f"has returned server errors for {_SERVER_ERROR_TIMEOUT_S:g} s: {detail}")
-
-
-def _not_ready_error(spec: InstanceSpec, problem: str, *advice: str) -> NotReady:
-    check = f"If the health check is wrong: `iarnet retry {spec.app} --set {spec.component}.health.path=/…`."
-    return NotReady(
-        f"{spec.component} {problem}.",
-        component=spec.component,
-        where=spec.name,
-        hint=" ".join((_retry_hint(spec), *advice, check)),
-    )
+        return await provider.wait_ready(spec, goal, started)
+    except InstanceExited:
+        exited = await provider.inspect(spec.name)
+        if exited is None or not exited.was_interrupted:
+            raise
+    return await provider.wait_ready(spec, goal, await provider.deploy(spec))

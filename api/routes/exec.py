@@ -17,6 +17,7 @@ from iarnet.errors import Conflict, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.base import AppName, ComponentName
 from iarnet.models.instance import ExecResult
 from iarnet.providers.base import ExecSession
+from iarnet.providers.capabilities import require_exec
 from iarnet.providers.exec_result import collect_exec_result
 
 router = APIRouter(prefix="/api/v1/apps/{app}/components/{component}", tags=["logs"])
@@ -70,4 +71,4 @@ async def _start_exec_session(
     if not running:
         raise not_running_error(app, component)
     provider = context.providers.get(running[0].provider_id)
-    return await provider.execute(running[0].name, command, stdin=reads, tty=terminal)
+    return await require_exec(provider).execute(running[0].name, command, stdin=reads, tty=terminal)

@@ -7,7 +7,8 @@ from posixpath import join
 from iarnet.analysis.app_draft import AppDraft, ComponentDraft
 from iarnet.analysis.base import FieldEvidence, RepoFiles
 from iarnet.analysis.declarations.interpolation import read_env_file
-from iarnet.analysis.generated_secrets import is_generatable_secret_key, is_placeholder_value
+from iarnet.analysis.generated_secrets import is_generatable_secret_key
+from iarnet.models.variables import is_placeholder_value
 from iarnet.planning.public_urls import LOCALHOST_URL_PREFIX, PUBLIC_URL_VARIABLE
 
 _MAX_REQUIRED_ENV = 10

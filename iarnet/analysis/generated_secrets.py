@@ -13,6 +13,7 @@ from iarnet.analysis.component_defaults import SERVER_KINDS
 from iarnet.analysis.component_names import to_component_name
 from iarnet.analysis.javascript_env_usage import find_allowed_hosts_env, find_signing_key_env
 from iarnet.models.container import ContainerFile
+from iarnet.models.variables import is_placeholder_value
 
 _GENERATABLE_KEY = re.compile(
     r"(?:(?:DJANGO|FLASK|APP|APPLICATION)_)?SECRET(?:_KEY(?:_BASE)?|_PASSWORD)?"
@@ -53,12 +54,6 @@ def is_generatable_secret_key(name: str) -> bool:
     return _GENERATABLE_KEY.fullmatch(_SECTION_PREFIX.sub("", name)) is not None
 
 
-def is_placeholder_value(value: str) -> bool:
-    """Return whether a value is a placeholder to be replaced, such as `changeme` or `<your-key>`."""
-    return _PLACEHOLDER.search(value) is not None
-
-
-_PLACEHOLDER = re.compile(r"(?i)(?<!ex)change|replace|your|placeholder|x{3}|\*{3}|^<.*>$|\.{3}$")
 _GUESSABLE_KEY = re.compile(r"(?i)(?:(?:my|super|top|very)[-_ ]?){0,3}secret(?:[-_ ]?(?:value|key|string|\d{1,4}))?")
 """Trivially guessable keys."""
 

@@ -15,20 +15,45 @@ ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "h
 
 
 class ProviderCapabilities(Value):
-    """The features that a provider supports. `lowest_port` is the lowest port that the gateway may bind."""
+    """The features that a provider supports. The protocols are those of `iarnet.providers.base`.
+
+    Attributes:
+        publish_ports: It implements `HostPorts`.
+        image_store: It implements `ImageStore`.
+        app_networks: It implements `AppNetworks`.
+        exec: It implements `Exec`.
+        port_inspection: It implements `PortInspection`.
+        container_options: The fields of `ContainerOptions` that a component may set; null means all.
+        gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
+        tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+        lowest_port: The lowest port that the gateway may bind.
+    """
 
     volumes: bool = True
     publish_ports: bool = True
     gpu: bool = False
     logs: bool = True
     usage: bool = True
+    image_store: bool = True
+    app_networks: bool = True
+    exec: bool = True
+    port_inspection: bool = True
+    container_options: tuple[str, ...] | None = None
     gateway: bool = False
+    tunnels: bool = False
     lowest_port: int = 1
     fencing: Literal["strong", "node", "none"] = "node"
 
 
 class ProviderInfo(Value):
-    """Identity of a provider. `home` is the node that owns it; its activities run on that node's task queue."""
+    """Identity of a provider.
+
+    Attributes:
+        home: The node that is connected to it; its activities run on that node's task queue.
+        node_id: For a peer's provider, the ID of that peer. Empty otherwise.
+        region: The region of the node that owns it, if one is configured.
+        trusted_with_secrets: Whether instances that use secrets may run on it.
+    """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
     name: str
@@ -37,6 +62,9 @@ class ProviderInfo(Value):
     host: str = "localhost"
     port: int = 0
     home: str = ""
+    node_id: str = ""
+    region: str = ""
+    trusted_with_secrets: bool = True
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()

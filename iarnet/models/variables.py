@@ -101,3 +101,11 @@ def with_compose_files(variables: Mapping[str, str], paths: Sequence[str], separ
                 hint="Repeat --compose-file for each file.",
             )
     return {**variables, COMPOSE_FILE: separator.join(paths)}
+
+
+_PLACEHOLDER = re.compile(r"(?i)(?<!ex)change|replace|your|placeholder|x{3}|\*{3}|^<.*>$|\.{3}$")
+
+
+def is_placeholder_value(value: str) -> bool:
+    """Return whether a value is a placeholder to be replaced, such as `changeme` or `<your-key>`."""
+    return _PLACEHOLDER.search(value) is not None

@@ -1,5 +1,8 @@
 """The provider interface: what IARNet needs from a platform that runs instances.
 
+Every provider implements `Provider`. The other protocols are optional: a provider declares them in its
+`ProviderCapabilities`, and callers obtain them through `iarnet.providers.capabilities`.
+
 The contract tests in `tests/contract/` run against every implementation.
 """
 
@@ -7,6 +10,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Protocol
 
 from iarnet.models.component import EnvVar, HealthCheck
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import (
     Instance,
     InstanceSpec,
@@ -78,22 +82,14 @@ class ExecSession(Protocol):
 class Provider(Protocol):
     """A platform that runs instances, such as one Docker engine.
 
-    Every method except `execute` is idempotent. Every method except `check_health` raises `ProviderUnavailable` if
-    the platform is unreachable.
+    Here and in the optional protocols, every method except `execute` is idempotent, and every method except
+    `check_health` raises `ProviderUnavailable` if the platform is unreachable.
     """
 
     info: ProviderInfo
 
     async def capacity(self) -> Capacity:
         """Return total, used and available resources, measured now rather than read from configuration."""
-        ...
-
-    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
-        """Make the image available: use the local copy, else load it from `source`, else pull it.
-
-        Raises:
-            ImageUnavailable: The image could not be loaded or pulled.
-        """
         ...
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
@@ -108,22 +104,6 @@ class Provider(Protocol):
             StaleEpoch: The provider has already seen a newer epoch of the application.
             PortTaken: A host port is in use.
             ProviderRefused: The provider doesn't support the spec.
-        """
-        ...
-
-    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
-        """Return the application's network, creating it if necessary. Requires `capabilities.gateway`.
-
-        Repeated calls return the same subnet and addresses.
-
-        Args:
-            app: Application name.
-            address_count: Number of service addresses to return. The gateway can listen on each of them.
-            network_size: Number of instances that a new network must hold, in addition to their replacements during a
-                rolling update.
-
-        Raises:
-            InsufficientCapacity: No subnet is free, or the network has fewer service addresses.
         """
         ...
 
@@ -154,10 +134,6 @@ class Provider(Protocol):
         """
         ...
 
-    async def list_image_volume_paths(self, image: str) -> list[str] | None:
-        """Return the paths at which instances of the image get image volumes, or None if it is not present."""
-        ...
-
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the size in bytes of the owner's volumes, by `ManagedResource.id`. Unknown sizes are omitted."""
         ...
@@ -181,33 +157,27 @@ class Provider(Protocol):
         """List the owner's instances, running or not. The platform should filter by label, not the client."""
         ...
 
-    async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
-        """Run a health check once. Raises `NotFound` if the instance doesn't exist."""
-        ...
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Wait until the instance meets `condition`, and return it. Never changes the instance.
 
-    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
-        """Return the TCP sockets that the instance listens on, or None if the provider can't inspect them.
-
-        Raises:
-            NotFound: The instance doesn't exist.
-        """
-        ...
-
-    async def execute(
-        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
-    ) -> ExecSession:
-        """Start a command in the instance's container. Not idempotent: every call runs the command again.
+        `iarnet.providers.readiness.poll_until_ready` implements this with `inspect` and `probe`.
 
         Args:
-            name: Instance name.
-            command: Argument vector.
-            stdin: Attach the command's stdin.
-            tty: Allocate a pseudo-terminal.
+            spec: The spec with which the instance was deployed.
+            condition: `healthy` must be met within the health check's start period, `completed` within 1,500 s.
+            started: The instance's last known state, which may save an inspection.
 
         Raises:
-            NotFound: The instance doesn't exist.
-            Conflict: The instance is not running.
+            InstanceExited: The instance exited or disappeared.
+            NotReady: It did not meet the condition in time.
+            WrongPort: It listens on a different port than declared.
         """
+        ...
+
+    async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
+        """Run a health check once. Raises `NotFound` if the instance doesn't exist."""
         ...
 
     def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
@@ -227,6 +197,33 @@ class Provider(Protocol):
         """
         ...
 
+    async def check_health(self) -> ProviderHealth:
+        """Check that the platform is reachable and usable. Never raises; problems are reported in the result."""
+        ...
+
+    async def aclose(self) -> None:
+        """Close all connections. Instances keep running."""
+
+
+class ImageStore(Protocol):
+    """Images that are fetched before an instance starts. Declared by `capabilities.image_store`."""
+
+    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Make the image available: use the local copy, else load it from `source`, else pull it.
+
+        Raises:
+            ImageUnavailable: The image could not be loaded or pulled.
+        """
+        ...
+
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the paths at which instances of the image get image volumes, or None if it is not present."""
+        ...
+
+
+class HostPorts(Protocol):
+    """The ports of the provider's host. Declared by `capabilities.publish_ports`."""
+
     async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
         """Return whether a host port can be bound.
 
@@ -235,12 +232,62 @@ class Provider(Protocol):
         """
         ...
 
-    async def check_health(self) -> ProviderHealth:
-        """Check that the platform is reachable and usable. Never raises; problems are reported in the result."""
+
+class AppNetworks(Protocol):
+    """A network per application, with addresses for a gateway. Declared by `capabilities.app_networks`."""
+
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+        """Return the application's network, creating it if necessary.
+
+        Repeated calls return the same subnet and addresses.
+
+        Args:
+            app: Application name.
+            address_count: Number of service addresses to return. The gateway can listen on each of them.
+            network_size: Number of instances that a new network must hold, in addition to their replacements during a
+                rolling update.
+
+        Raises:
+            InsufficientCapacity: No subnet is free, or the network has fewer service addresses.
+        """
         ...
 
-    async def aclose(self) -> None:
-        """Close all connections. Instances keep running."""
+
+class Exec(Protocol):
+    """Commands in running instances. Declared by `capabilities.exec`."""
+
+    async def execute(
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> ExecSession:
+        """Start a command in the instance's container. Not idempotent: every call runs the command again.
+
+        Args:
+            name: Instance name.
+            command: Argument vector.
+            stdin: Attach the command's stdin.
+            tty: Allocate a pseudo-terminal.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+            Conflict: The instance is not running.
+        """
+        ...
+
+
+class PortInspection(Protocol):
+    """The sockets of running instances. Declared by `capabilities.port_inspection`."""
+
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the TCP sockets that the instance listens on, or None if the provider can't inspect them.
+
+        Raises:
+            NotFound: The instance doesn't exist.
+        """
+        ...
+
+
+class ContainerProvider(Provider, ImageStore, HostPorts, AppNetworks, Exec, PortInspection, Protocol):
+    """A provider that implements every optional protocol, as a container engine does."""
 
 
 class Providers(Protocol):

@@ -5,9 +5,11 @@ from typing import Any, Literal, TypeVar
 
 from iarnet.errors import Conflict, ProviderError, ProviderUnavailable
 from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.providers.readiness import poll_until_ready
 
 T = TypeVar("T")
 ProviderFault = Literal[
@@ -54,6 +56,11 @@ class FaultyProvider:
 
     async def inspect(self, name: str) -> Instance | None:
         return await self._with_fault(lambda: self.inner.inspect(name))
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        return await poll_until_ready(self, spec, condition, started)
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         return await self._with_fault(lambda: self.inner.probe(name, check))

@@ -16,8 +16,8 @@ from iarnet.analysis.component_names import split_into_word_set
 from iarnet.analysis.declarations.interpolation import read_env_file
 from iarnet.analysis.dependency_edges import is_browser_env
 from iarnet.analysis.dockerfiles.static_site import is_static_site
-from iarnet.analysis.generated_secrets import is_placeholder_value
 from iarnet.models.edge import Edge
+from iarnet.models.variables import is_placeholder_value
 
 
 @dataclass(frozen=True)

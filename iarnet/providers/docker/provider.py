@@ -23,6 +23,7 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
@@ -57,6 +58,7 @@ from iarnet.providers.docker.probe import ContainerProber
 from iarnet.providers.docker.stop import ContainerStopper
 from iarnet.providers.docker.usage_sampler import UsageSampler
 from iarnet.providers.docker.volumes import DockerVolumes
+from iarnet.providers.readiness import poll_until_ready
 from iarnet.runtime import fault_injection
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.secrets.base import resolve_secret_references
@@ -249,6 +251,12 @@ class DockerProvider:
         ]
         found = await asyncio.gather(*(self._engine.inspect_container(each["Id"]) for each in named_correctly))
         return [instance_from_container(each, self.info.id) for each in found if each is not None]
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Poll the container until it meets the condition."""
+        return await poll_until_ready(self, spec, condition, started)
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Run a health check once, by the most direct path to the container."""

@@ -20,6 +20,7 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.lease import HostPort
 from iarnet.models.provider import (
@@ -37,6 +38,7 @@ from iarnet.models.volume import build_volume_key
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource
 from iarnet.providers.memory.exec import EchoExecSession
+from iarnet.providers.readiness import poll_until_ready
 
 _DEFAULT_CAPACITY = Resources(cpu_millis=64_000, memory_bytes=256 * GIB, storage_bytes=1024 * GIB)
 _SIGKILL_EXIT_CODE = 137
@@ -313,6 +315,12 @@ class MemoryProvider:
             for entry in self._entries.values()
             if entry.spec.owner == owner and app in (None, entry.spec.app)
         ]
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Poll the simulated instance until it meets the condition."""
+        return await poll_until_ready(self, spec, condition, started)
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Return the readiness that the test has set; an instance is ready by default."""

@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 
-from activities.startup import port_mismatch, readiness
 from activities.startup.readiness import wait_for_instance
 from iarnet.errors import InstanceExited, NotReady, WrongPort
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, PortBinding
+from iarnet.providers import port_mismatch, readiness
 from tests.contract.provider_harness import MemoryHarness, instance_spec
 
 

@@ -6,6 +6,7 @@ from iarnet.errors import NotFound, WrongPort
 from iarnet.models.component import HealthCheck
 from iarnet.models.instance import InstanceSpec, ListeningSocket
 from iarnet.providers.base import Provider
+from iarnet.providers.capabilities import get_port_inspection
 
 _INITIAL_DELAY_S = 4.0
 _CHECK_INTERVAL_S = 2.0
@@ -70,7 +71,8 @@ class PortMismatchDetector:
             return None
 
     async def _probe_undeclared_port(self) -> int | None:
-        self._listeners = await self._provider.list_listeners(self._spec.name)
+        inspection = get_port_inspection(self._provider)
+        self._listeners = await inspection.list_listeners(self._spec.name) if inspection else None
         open_ports = {each.port for each in self._listeners or () if not each.loopback}
         others = open_ports.difference(self._declared_ports)
         if any(each.port == self._port for each in self._listeners or ()) or len(others) != 1:

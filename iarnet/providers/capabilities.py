@@ -1,0 +1,48 @@
+"""Access to a provider's optional protocols, according to the capabilities that it declares.
+
+A `get_` function serves callers that can do without the protocol. A `require_` function raises `ProviderRefused`.
+"""
+
+from typing import cast
+
+from iarnet.errors import ProviderRefused
+from iarnet.providers.base import AppNetworks, Exec, HostPorts, ImageStore, PortInspection, Provider
+
+
+def get_image_store(provider: Provider) -> ImageStore | None:
+    """Return the provider's image store, or None if its platform fetches images when it starts an instance."""
+    return cast(ImageStore, provider) if provider.info.capabilities.image_store else None
+
+
+def get_port_inspection(provider: Provider) -> PortInspection | None:
+    """Return the provider's port inspection, or None if it has none."""
+    return cast(PortInspection, provider) if provider.info.capabilities.port_inspection else None
+
+
+def require_host_ports(provider: Provider) -> HostPorts:
+    """Return the provider's host ports. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.publish_ports:
+        raise _unsupported_error(provider, "publishing ports")
+    return cast(HostPorts, provider)
+
+
+def require_app_networks(provider: Provider) -> AppNetworks:
+    """Return the provider's application networks. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.app_networks:
+        raise _unsupported_error(provider, "application networks")
+    return cast(AppNetworks, provider)
+
+
+def require_exec(provider: Provider) -> Exec:
+    """Return the provider's command execution. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.exec:
+        raise _unsupported_error(provider, "running commands in instances")
+    return cast(Exec, provider)
+
+
+def _unsupported_error(provider: Provider, feature: str) -> ProviderRefused:
+    return ProviderRefused(
+        f"Provider {provider.info.id} does not support {feature}.",
+        where=provider.info.id,
+        hint="Run the component on another provider. See `iarnet providers ls`.",
+    )
