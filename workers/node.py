@@ -188,7 +188,7 @@ def _create_network(
 ) -> AbstractAsyncContextManager["NetworkService"]:
     from workers.wiring.network import open_network
 
-    return open_network(settings, adapters.store, servers, utc_now)
+    return open_network(settings, adapters.store, servers, utc_now, adapters.peer_calls, adapters.peer_methods)
 
 
 async def _start_tracing(stack: AsyncExitStack, settings: Settings) -> Sequence[Interceptor]:

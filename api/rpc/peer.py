@@ -1,6 +1,6 @@
 """The unary methods of `PeerService`, for the plaintext port of a lone node and for the mTLS port of a member."""
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
 from urllib.parse import unquote
 
@@ -8,14 +8,15 @@ import grpc
 from google.protobuf.message import Message
 
 from api.errors import to_iarnet_error
-from iarnet.errors import IarnetError, InvalidInput, Unauthorized
-from iarnet.models.network import Member, NodeInfo
+from api.rpc.peer_calls import CallDispatcher
+from iarnet.errors import Unauthorized
+from iarnet.models.network import NodeInfo
 from iarnet.network.base import NodeCredentials
 from iarnet.network.transport.channels import COMPRESSION_THRESHOLD_BYTES, USER_AGENT
 from iarnet.network.transport.exchange_client import describe_anonymous_node
 from iarnet.network.transport.listener import admit_caller
 from iarnet.network.transport.messages import decode_node, encode_node
-from iarnet.network.transport.status import abort_with_error
+from iarnet.network.transport.status import abort_with_error, encode_error
 from iarnet.rpc.peer_pb2 import (
     ExchangeRequest,
     ExchangeResponse,
@@ -26,9 +27,6 @@ from iarnet.rpc.peer_pb2 import (
 )
 
 UNARY_METHODS = ("ExchangePeers", "ExchangeProviders", "CallProvider")
-
-ProviderMethod = Callable[[Member, str, bytes], Awaitable[bytes]]
-"""A method of `CallProvider`. It receives the admitted caller, the provider's ID and the untrusted payload."""
 
 
 class ExchangeResponder(Protocol):
@@ -42,17 +40,17 @@ class ExchangeResponder(Protocol):
 
 
 class PeerServicer:
-    """With `credentials`, every caller must be an admitted member. Without them, nobody may call a provider."""
+    """With `credentials`, callers must be admitted members. Without `dispatcher`, `CallProvider` is refused."""
 
     def __init__(
         self,
         responder: ExchangeResponder,
         credentials: NodeCredentials | None = None,
-        provider_methods: Mapping[str, ProviderMethod] | None = None,
+        dispatcher: CallDispatcher | None = None,
     ) -> None:
         self._responder = responder
         self._credentials = credentials
-        self._provider_methods = provider_methods or {}
+        self._dispatcher = dispatcher
 
     def create_handlers(self) -> dict[str, grpc.RpcMethodHandler]:
         """Return the handlers by method name."""
@@ -64,12 +62,13 @@ class PeerServicer:
         return dict(zip(UNARY_METHODS, handlers, strict=True))
 
     def _create_handler(
-        self, method: Callable[[Any, str, Member | None], Awaitable[Message]], request_type: type[Message]
+        self, method: Callable[[Any, grpc.aio.ServicerContext], Awaitable[Message]], request_type: type[Message]
     ) -> grpc.RpcMethodHandler:
         async def handle(request: Message, context: grpc.aio.ServicerContext) -> bytes:
             try:
-                member = admit_caller(context, self._credentials)[0] if self._credentials else None
-                response = (await method(request, _get_caller_host(context), member)).SerializeToString()
+                if self._credentials:
+                    admit_caller(context, self._credentials)
+                response = (await method(request, context)).SerializeToString()
             except Exception as error:
                 await abort_with_error(context, to_iarnet_error(error))
             if len(response) >= COMPRESSION_THRESHOLD_BYTES and _accepts_gzip(context):
@@ -80,34 +79,36 @@ class PeerServicer:
 
         return grpc.unary_unary_rpc_method_handler(handle, request_type.FromString)
 
-    async def _exchange_peers(self, request: ExchangeRequest, host: str, _: Member | None) -> ExchangeResponse:
-        return ExchangeResponse(known_peers=self._responder.answer_peers(request.known_peers, host))
+    async def _exchange_peers(self, request: ExchangeRequest, context: grpc.aio.ServicerContext) -> ExchangeResponse:
+        return ExchangeResponse(
+            known_peers=self._responder.answer_peers(request.known_peers, _get_caller_host(context))
+        )
 
     async def _exchange_providers(
-        self, request: ProviderExchangeRequest, host: str, _: Member | None
+        self, request: ProviderExchangeRequest, context: grpc.aio.ServicerContext
     ) -> ProviderExchangeResponse:
+        host = _get_caller_host(context)
         caller = decode_node(request, describe_anonymous_node(host))
         return encode_node(self._responder.answer_providers(caller, host), ProviderExchangeResponse)
 
     async def _call_provider(
-        self, request: ProviderCallRequest, _: str, member: Member | None
+        self, request: ProviderCallRequest, context: grpc.aio.ServicerContext
     ) -> ProviderCallResponse:
         try:
-            response = await self._dispatch(request, member)
-        except IarnetError as error:
-            return ProviderCallResponse(success=False, error=f"{error.code}: {error.message} {error.hint}")
+            response = await self._dispatch(request, context)
+        except Exception as failure:
+            error = encode_error(to_iarnet_error(failure))
+            text = f"{error.code}: {error.message} {error.hint}"
+            return ProviderCallResponse(success=False, error=text, error_details=error)
         return ProviderCallResponse(success=True, response=response)
 
-    async def _dispatch(self, request: ProviderCallRequest, member: Member | None) -> bytes:
-        if member is None:
+    async def _dispatch(self, request: ProviderCallRequest, context: grpc.aio.ServicerContext) -> bytes:
+        if self._dispatcher is None:
             hint = "Run `iarnet network init` on this node, join the caller to that network, and call over mTLS."
             raise Unauthorized(
                 "Only members of this node's network may call its providers.", where="caller", hint=hint
             )
-        if request.method not in self._provider_methods:
-            message = f"This release does not support the provider method {request.method[:100]!r} yet."
-            raise InvalidInput(message, where="method", hint="Deploy through the API of the provider's own node.")
-        return await self._provider_methods[request.method](member, request.provider_id, request.payload)
+        return await self._dispatcher.run_call(request, context)
 
 
 def _accepts_gzip(context: grpc.aio.ServicerContext) -> bool:

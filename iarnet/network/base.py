@@ -111,6 +111,16 @@ class Dialer(Protocol):
         """
 
 
+@dataclass(frozen=True)
+class MemberLocation:
+    """How to reach a member: its `host:port` addresses, best first, and the IDs of its relays."""
+
+    name: str
+    certificate: bytes = field(repr=False)
+    addresses: tuple[str, ...]
+    relays: tuple[str, ...]
+
+
 class PeerSink(Protocol):
     """Receives changes of the peer table."""
 
@@ -188,7 +198,7 @@ class PeerStream(Protocol):
         """Tell the other end that no message follows. Receiving continues. Repeated calls have no effect."""
 
     async def receive(self) -> bytes | None:
-        """Return the next message, or None after the last one. Cancelling it ends the stream.
+        """Return the next message, or None after the last one. Cancelling the call loses no message.
 
         A handler gets None after the caller's `close_send`. A caller gets None only after the handler has returned,
         so None confirms success.
@@ -208,6 +218,7 @@ class PeerCalls(Protocol):
       the timeout has passed. The handler may have run.
     - `Unauthorized` or `Forbidden`: one node is revoked or denied by the other, or remote access is off.
     - `PayloadTooLarge`: a payload exceeds `MAX_PAYLOAD_BYTES`.
+    - `ProviderError`: this node has too many open calls on the member. The handler has not run.
     """
 
     async def call(

@@ -20,7 +20,7 @@ from iarnet.gossip.replication import SEND_BYTES_PER_S
 from iarnet.models.gossip import Preset
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import filter_peer_addresses, parse_peer_address
-from iarnet.network.base import MAX_MESSAGE_BYTES, Dialer, Link, NodeCredentials, PeerSink
+from iarnet.network.base import MAX_MESSAGE_BYTES, Dialer, Link, MemberLocation, NodeCredentials, PeerSink
 from iarnet.network.gossip_codec import encode_message
 from iarnet.network.gossip_gate import GossipGate
 from iarnet.network.gossip_peers import PeerView
@@ -112,6 +112,15 @@ class GossipEngine:
     def list_peers(self) -> Sequence[Peer]:
         """Return all known peers. A running clone of this node is among them."""
         return self._view.list_peers()
+
+    def locate_member(self, node_id: str) -> MemberLocation | None:
+        """Return how to reach another member, whatever its status, or None if it is unknown."""
+        record = self._core.table.get(node_id)
+        if record is None or node_id == self._core.context.node_id:
+            return None
+        claim = record.entry.claim
+        addresses = tuple(dict.fromkeys(filter(None, (record.dialed_address, claim.info.address))))
+        return MemberLocation(claim.info.name, record.entry.certificate, addresses, claim.relays)
 
     async def ping(self, node_id: str) -> float:
         """Probe a peer now and return the round-trip time in seconds. See `GossipService.ping`."""

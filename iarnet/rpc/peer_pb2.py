@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15iarnet/rpc/peer.proto\x12\x0eiarnet.peer.v1\"&\n\x0f\x45xchangeRequest\x12\x13\n\x0bknown_peers\x18\x01 \x03(\t\"\'\n\x10\x45xchangeResponse\x12\x13\n\x0bknown_peers\x18\x01 \x03(\t\"r\n\x17ProviderExchangeRequest\x12/\n\tproviders\x18\x01 \x03(\x0b\x32\x1c.iarnet.peer.v1.ProviderInfo\x12&\n\x04node\x18\x10 \x01(\x0b\x32\x18.iarnet.peer.v1.NodeInfo\"s\n\x18ProviderExchangeResponse\x12/\n\tproviders\x18\x01 \x03(\x0b\x32\x1c.iarnet.peer.v1.ProviderInfo\x12&\n\x04node\x18\x10 \x01(\x0b\x32\x18.iarnet.peer.v1.NodeInfo\"\xb9\x02\n\x0cProviderInfo\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0c\n\x04type\x18\x03 \x01(\t\x12\x0c\n\x04host\x18\x04 \x01(\t\x12\x0c\n\x04port\x18\x05 \x01(\x05\x12\x0e\n\x06status\x18\x06 \x01(\x05\x12\x14\n\x0c\x61rchitecture\x18\x10 \x01(\t\x12\x38\n\x06labels\x18\x11 \x03(\x0b\x32(.iarnet.peer.v1.ProviderInfo.LabelsEntry\x12(\n\x05total\x18\x12 \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x12,\n\tavailable\x18\x13 \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x1a-\n\x0bLabelsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"K\n\x13ProviderCallRequest\x12\x13\n\x0bprovider_id\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0f\n\x07payload\x18\x03 \x01(\x0c\"H\n\x14ProviderCallResponse\x12\x0f\n\x07success\x18\x01 \x01(\x08\x12\x10\n\x08response\x18\x02 \x01(\x0c\x12\r\n\x05\x65rror\x18\x03 \x01(\t\"\x81\x02\n\x08NodeInfo\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\x12\x14\n\x0cjoin_address\x18\x04 \x01(\t\x12\x0e\n\x06region\x18\x05 \x01(\t\x12\x12\n\ndatacenter\x18\x06 \x01(\t\x12\x0c\n\x04mode\x18\x07 \x01(\t\x12\x1b\n\x13\x61llow_remote_access\x18\x08 \x01(\x08\x12\x0f\n\x07version\x18\t \x01(\t\x12,\n\tresources\x18\n \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x12&\n\x04load\x18\x0b \x01(\x0b\x32\x18.iarnet.peer.v1.NodeLoad\"`\n\tResources\x12\x12\n\ncpu_millis\x18\x01 \x01(\x04\x12\x14\n\x0cmemory_bytes\x18\x02 \x01(\x04\x12\x15\n\rstorage_bytes\x18\x03 \x01(\x04\x12\x12\n\ngpu_millis\x18\x04 \x01(\x04\"S\n\x08NodeLoad\x12\x0b\n\x03\x63pu\x18\x01 \x01(\x01\x12\x1e\n\x16\x61vailable_memory_bytes\x18\x02 \x01(\x04\x12\x1a\n\x12\x61\x63tive_allocations\x18\x03 \x01(\r\"\xa5\x01\n\x05\x46rame\x12&\n\x05hello\x18\x01 \x01(\x0b\x32\x15.iarnet.peer.v1.HelloH\x00\x12*\n\x07welcome\x18\x02 \x01(\x0b\x32\x17.iarnet.peer.v1.WelcomeH\x00\x12\x11\n\x07message\x18\x03 \x01(\x0cH\x00\x12\x1c\n\x12\x63ompressed_message\x18\x04 \x01(\x0cH\x00\x12\x0f\n\x05\x63lose\x18\x05 \x01(\tH\x00\x42\x06\n\x04kind\">\n\x05Hello\x12\x18\n\x10protocol_version\x18\x01 \x01(\r\x12\r\n\x05nonce\x18\x02 \x01(\x0c\x12\x0c\n\x04time\x18\x03 \x01(\x03\"K\n\x07Welcome\x12\x18\n\x10protocol_version\x18\x01 \x01(\r\x12\x13\n\x0b\x63\x65rtificate\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\x32\xde\x02\n\x0bPeerService\x12R\n\rExchangePeers\x12\x1f.iarnet.peer.v1.ExchangeRequest\x1a .iarnet.peer.v1.ExchangeResponse\x12\x66\n\x11\x45xchangeProviders\x12\'.iarnet.peer.v1.ProviderExchangeRequest\x1a(.iarnet.peer.v1.ProviderExchangeResponse\x12Y\n\x0c\x43\x61llProvider\x12#.iarnet.peer.v1.ProviderCallRequest\x1a$.iarnet.peer.v1.ProviderCallResponse\x12\x38\n\x04Link\x12\x15.iarnet.peer.v1.Frame\x1a\x15.iarnet.peer.v1.Frame(\x01\x30\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x15iarnet/rpc/peer.proto\x12\x0eiarnet.peer.v1\"&\n\x0f\x45xchangeRequest\x12\x13\n\x0bknown_peers\x18\x01 \x03(\t\"\'\n\x10\x45xchangeResponse\x12\x13\n\x0bknown_peers\x18\x01 \x03(\t\"r\n\x17ProviderExchangeRequest\x12/\n\tproviders\x18\x01 \x03(\x0b\x32\x1c.iarnet.peer.v1.ProviderInfo\x12&\n\x04node\x18\x10 \x01(\x0b\x32\x18.iarnet.peer.v1.NodeInfo\"s\n\x18ProviderExchangeResponse\x12/\n\tproviders\x18\x01 \x03(\x0b\x32\x1c.iarnet.peer.v1.ProviderInfo\x12&\n\x04node\x18\x10 \x01(\x0b\x32\x18.iarnet.peer.v1.NodeInfo\"\xb9\x02\n\x0cProviderInfo\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0c\n\x04type\x18\x03 \x01(\t\x12\x0c\n\x04host\x18\x04 \x01(\t\x12\x0c\n\x04port\x18\x05 \x01(\x05\x12\x0e\n\x06status\x18\x06 \x01(\x05\x12\x14\n\x0c\x61rchitecture\x18\x10 \x01(\t\x12\x38\n\x06labels\x18\x11 \x03(\x0b\x32(.iarnet.peer.v1.ProviderInfo.LabelsEntry\x12(\n\x05total\x18\x12 \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x12,\n\tavailable\x18\x13 \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x1a-\n\x0bLabelsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"K\n\x13ProviderCallRequest\x12\x13\n\x0bprovider_id\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0f\n\x07payload\x18\x03 \x01(\x0c\"v\n\x14ProviderCallResponse\x12\x0f\n\x07success\x18\x01 \x01(\x08\x12\x10\n\x08response\x18\x02 \x01(\x0c\x12\r\n\x05\x65rror\x18\x03 \x01(\t\x12,\n\rerror_details\x18\x10 \x01(\x0b\x32\x15.iarnet.peer.v1.Error\"\xcb\x01\n\x05\x45rror\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\r\n\x05where\x18\x03 \x01(\t\x12\x0c\n\x04hint\x18\x04 \x01(\t\x12\x11\n\tcomponent\x18\x05 \x01(\t\x12\x0b\n\x03log\x18\x06 \x03(\t\x12\x35\n\x08observed\x18\x07 \x03(\x0b\x32#.iarnet.peer.v1.Error.ObservedEntry\x1a/\n\rObservedEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x8b\x01\n\x0bStreamFrame\x12\x12\n\x08\x61\x63\x63\x65pted\x18\x01 \x01(\x08H\x00\x12\x0e\n\x04part\x18\x02 \x01(\x0cH\x00\x12\x11\n\x07message\x18\x03 \x01(\x0cH\x00\x12\r\n\x03\x65nd\x18\x04 \x01(\x08H\x00\x12.\n\x06result\x18\x05 \x01(\x0b\x32\x1c.iarnet.peer.v1.StreamResultH\x00\x42\x06\n\x04kind\"4\n\x0cStreamResult\x12$\n\x05\x65rror\x18\x01 \x01(\x0b\x32\x15.iarnet.peer.v1.Error\"\x81\x02\n\x08NodeInfo\x12\n\n\x02id\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x0f\n\x07\x61\x64\x64ress\x18\x03 \x01(\t\x12\x14\n\x0cjoin_address\x18\x04 \x01(\t\x12\x0e\n\x06region\x18\x05 \x01(\t\x12\x12\n\ndatacenter\x18\x06 \x01(\t\x12\x0c\n\x04mode\x18\x07 \x01(\t\x12\x1b\n\x13\x61llow_remote_access\x18\x08 \x01(\x08\x12\x0f\n\x07version\x18\t \x01(\t\x12,\n\tresources\x18\n \x01(\x0b\x32\x19.iarnet.peer.v1.Resources\x12&\n\x04load\x18\x0b \x01(\x0b\x32\x18.iarnet.peer.v1.NodeLoad\"`\n\tResources\x12\x12\n\ncpu_millis\x18\x01 \x01(\x04\x12\x14\n\x0cmemory_bytes\x18\x02 \x01(\x04\x12\x15\n\rstorage_bytes\x18\x03 \x01(\x04\x12\x12\n\ngpu_millis\x18\x04 \x01(\x04\"S\n\x08NodeLoad\x12\x0b\n\x03\x63pu\x18\x01 \x01(\x01\x12\x1e\n\x16\x61vailable_memory_bytes\x18\x02 \x01(\x04\x12\x1a\n\x12\x61\x63tive_allocations\x18\x03 \x01(\r\"\xb9\x01\n\x05\x46rame\x12&\n\x05hello\x18\x01 \x01(\x0b\x32\x15.iarnet.peer.v1.HelloH\x00\x12*\n\x07welcome\x18\x02 \x01(\x0b\x32\x17.iarnet.peer.v1.WelcomeH\x00\x12\x11\n\x07message\x18\x03 \x01(\x0cH\x00\x12\x1c\n\x12\x63ompressed_message\x18\x04 \x01(\x0cH\x00\x12\x0f\n\x05\x63lose\x18\x05 \x01(\tH\x00\x12\x12\n\x08\x63\x61llback\x18\x06 \x01(\x0cH\x00\x42\x06\n\x04kind\">\n\x05Hello\x12\x18\n\x10protocol_version\x18\x01 \x01(\r\x12\r\n\x05nonce\x18\x02 \x01(\x0c\x12\x0c\n\x04time\x18\x03 \x01(\x03\"K\n\x07Welcome\x12\x18\n\x10protocol_version\x18\x01 \x01(\r\x12\x13\n\x0b\x63\x65rtificate\x18\x02 \x01(\x0c\x12\x11\n\tsignature\x18\x03 \x01(\x0c\x32\xaa\x03\n\x0bPeerService\x12R\n\rExchangePeers\x12\x1f.iarnet.peer.v1.ExchangeRequest\x1a .iarnet.peer.v1.ExchangeResponse\x12\x66\n\x11\x45xchangeProviders\x12\'.iarnet.peer.v1.ProviderExchangeRequest\x1a(.iarnet.peer.v1.ProviderExchangeResponse\x12Y\n\x0c\x43\x61llProvider\x12#.iarnet.peer.v1.ProviderCallRequest\x1a$.iarnet.peer.v1.ProviderCallResponse\x12\x38\n\x04Link\x12\x15.iarnet.peer.v1.Frame\x1a\x15.iarnet.peer.v1.Frame(\x01\x30\x01\x12J\n\nOpenStream\x12\x1b.iarnet.peer.v1.StreamFrame\x1a\x1b.iarnet.peer.v1.StreamFrame(\x01\x30\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,6 +33,8 @@ if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_PROVIDERINFO_LABELSENTRY']._loaded_options = None
   _globals['_PROVIDERINFO_LABELSENTRY']._serialized_options = b'8\001'
+  _globals['_ERROR_OBSERVEDENTRY']._loaded_options = None
+  _globals['_ERROR_OBSERVEDENTRY']._serialized_options = b'8\001'
   _globals['_EXCHANGEREQUEST']._serialized_start=41
   _globals['_EXCHANGEREQUEST']._serialized_end=79
   _globals['_EXCHANGERESPONSE']._serialized_start=81
@@ -48,19 +50,27 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PROVIDERCALLREQUEST']._serialized_start=671
   _globals['_PROVIDERCALLREQUEST']._serialized_end=746
   _globals['_PROVIDERCALLRESPONSE']._serialized_start=748
-  _globals['_PROVIDERCALLRESPONSE']._serialized_end=820
-  _globals['_NODEINFO']._serialized_start=823
-  _globals['_NODEINFO']._serialized_end=1080
-  _globals['_RESOURCES']._serialized_start=1082
-  _globals['_RESOURCES']._serialized_end=1178
-  _globals['_NODELOAD']._serialized_start=1180
-  _globals['_NODELOAD']._serialized_end=1263
-  _globals['_FRAME']._serialized_start=1266
-  _globals['_FRAME']._serialized_end=1431
-  _globals['_HELLO']._serialized_start=1433
-  _globals['_HELLO']._serialized_end=1495
-  _globals['_WELCOME']._serialized_start=1497
-  _globals['_WELCOME']._serialized_end=1572
-  _globals['_PEERSERVICE']._serialized_start=1575
-  _globals['_PEERSERVICE']._serialized_end=1925
+  _globals['_PROVIDERCALLRESPONSE']._serialized_end=866
+  _globals['_ERROR']._serialized_start=869
+  _globals['_ERROR']._serialized_end=1072
+  _globals['_ERROR_OBSERVEDENTRY']._serialized_start=1025
+  _globals['_ERROR_OBSERVEDENTRY']._serialized_end=1072
+  _globals['_STREAMFRAME']._serialized_start=1075
+  _globals['_STREAMFRAME']._serialized_end=1214
+  _globals['_STREAMRESULT']._serialized_start=1216
+  _globals['_STREAMRESULT']._serialized_end=1268
+  _globals['_NODEINFO']._serialized_start=1271
+  _globals['_NODEINFO']._serialized_end=1528
+  _globals['_RESOURCES']._serialized_start=1530
+  _globals['_RESOURCES']._serialized_end=1626
+  _globals['_NODELOAD']._serialized_start=1628
+  _globals['_NODELOAD']._serialized_end=1711
+  _globals['_FRAME']._serialized_start=1714
+  _globals['_FRAME']._serialized_end=1899
+  _globals['_HELLO']._serialized_start=1901
+  _globals['_HELLO']._serialized_end=1963
+  _globals['_WELCOME']._serialized_start=1965
+  _globals['_WELCOME']._serialized_end=2040
+  _globals['_PEERSERVICE']._serialized_start=2043
+  _globals['_PEERSERVICE']._serialized_end=2469
 # @@protoc_insertion_point(module_scope)

@@ -76,14 +76,61 @@ class ProviderCallRequest(_message.Message):
     def __init__(self, provider_id: _Optional[str] = ..., method: _Optional[str] = ..., payload: _Optional[bytes] = ...) -> None: ...
 
 class ProviderCallResponse(_message.Message):
-    __slots__ = ("success", "response", "error")
+    __slots__ = ("success", "response", "error", "error_details")
     SUCCESS_FIELD_NUMBER: _ClassVar[int]
     RESPONSE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    ERROR_DETAILS_FIELD_NUMBER: _ClassVar[int]
     success: bool
     response: bytes
     error: str
-    def __init__(self, success: _Optional[bool] = ..., response: _Optional[bytes] = ..., error: _Optional[str] = ...) -> None: ...
+    error_details: Error
+    def __init__(self, success: _Optional[bool] = ..., response: _Optional[bytes] = ..., error: _Optional[str] = ..., error_details: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
+
+class Error(_message.Message):
+    __slots__ = ("code", "message", "where", "hint", "component", "log", "observed")
+    class ObservedEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    WHERE_FIELD_NUMBER: _ClassVar[int]
+    HINT_FIELD_NUMBER: _ClassVar[int]
+    COMPONENT_FIELD_NUMBER: _ClassVar[int]
+    LOG_FIELD_NUMBER: _ClassVar[int]
+    OBSERVED_FIELD_NUMBER: _ClassVar[int]
+    code: str
+    message: str
+    where: str
+    hint: str
+    component: str
+    log: _containers.RepeatedScalarFieldContainer[str]
+    observed: _containers.ScalarMap[str, str]
+    def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., where: _Optional[str] = ..., hint: _Optional[str] = ..., component: _Optional[str] = ..., log: _Optional[_Iterable[str]] = ..., observed: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class StreamFrame(_message.Message):
+    __slots__ = ("accepted", "part", "message", "end", "result")
+    ACCEPTED_FIELD_NUMBER: _ClassVar[int]
+    PART_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    accepted: bool
+    part: bytes
+    message: bytes
+    end: bool
+    result: StreamResult
+    def __init__(self, accepted: _Optional[bool] = ..., part: _Optional[bytes] = ..., message: _Optional[bytes] = ..., end: _Optional[bool] = ..., result: _Optional[_Union[StreamResult, _Mapping]] = ...) -> None: ...
+
+class StreamResult(_message.Message):
+    __slots__ = ("error",)
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    error: Error
+    def __init__(self, error: _Optional[_Union[Error, _Mapping]] = ...) -> None: ...
 
 class NodeInfo(_message.Message):
     __slots__ = ("id", "name", "address", "join_address", "region", "datacenter", "mode", "allow_remote_access", "version", "resources", "load")
@@ -134,18 +181,20 @@ class NodeLoad(_message.Message):
     def __init__(self, cpu: _Optional[float] = ..., available_memory_bytes: _Optional[int] = ..., active_allocations: _Optional[int] = ...) -> None: ...
 
 class Frame(_message.Message):
-    __slots__ = ("hello", "welcome", "message", "compressed_message", "close")
+    __slots__ = ("hello", "welcome", "message", "compressed_message", "close", "callback")
     HELLO_FIELD_NUMBER: _ClassVar[int]
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     COMPRESSED_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CLOSE_FIELD_NUMBER: _ClassVar[int]
+    CALLBACK_FIELD_NUMBER: _ClassVar[int]
     hello: Hello
     welcome: Welcome
     message: bytes
     compressed_message: bytes
     close: str
-    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., message: _Optional[bytes] = ..., compressed_message: _Optional[bytes] = ..., close: _Optional[str] = ...) -> None: ...
+    callback: bytes
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., message: _Optional[bytes] = ..., compressed_message: _Optional[bytes] = ..., close: _Optional[str] = ..., callback: _Optional[bytes] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("protocol_version", "nonce", "time")

@@ -14,10 +14,12 @@ import pytest
 from structlog.testing import capture_logs
 
 from api.rpc.peer import PeerServicer
+from api.rpc.peer_calls import CallDispatcher
 from api.rpc.server import create_grpc_server
 from iarnet.errors import Conflict, NodeUnreachable, NotFound, StoreUnavailable
 from iarnet.models.network import AdvertisedProvider, Member, NodeInfo, Peer
 from iarnet.models.resources import Resources
+from iarnet.network.base import PeerMethods
 from iarnet.network.transport.address_book import SLOTS_PER_SOURCE
 from iarnet.network.transport.channels import PEER_SERVICE_NAMES, open_channel
 from iarnet.network.transport.exchange import MAX_CALLERS_PER_HOST, ExchangeOptions, PlaintextExchange
@@ -320,7 +322,9 @@ async def test_members_answer_only_members(start: Start, stack: AsyncExitStack) 
     async def echo(caller: Member, provider_id: str, payload: bytes) -> bytes:
         return f"{caller.name} {provider_id} ".encode() + payload
 
-    handlers = PeerServicer(a.exchange, own, {"Echo": echo}).create_handlers()
+    methods = PeerMethods()
+    methods.add_call("Echo", echo)
+    handlers = PeerServicer(a.exchange, own, CallDispatcher(own, [methods])).create_handlers()
     server = create_member_server(own, lambda _: asyncio.sleep(0), now, handlers)
     address = f"127.0.0.1:{server.add_secure_port('127.0.0.1:0', create_server_credentials(own))}"
     await server.start()
@@ -331,7 +335,7 @@ async def test_members_answer_only_members(start: Start, stack: AsyncExitStack) 
     assert (echoed.success, echoed.response) == (True, b"other p x")
     unsupported = await call_documented(channel, "CallProvider", method="Deploy")
     assert not unsupported.success
-    assert "does not support the provider method 'Deploy' yet" in unsupported.error
+    assert "does not offer the method 'Deploy'" in unsupported.error
 
     network.revoke(other, known_to=own)
     for method in handlers:

@@ -50,6 +50,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/analysis_service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
     ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
     ("iarnet/network/transport/channels.py", "open_channel"): "calls and handshakes use `gossip.timeout_s`",
+    ("iarnet/network/transport/relay.py", "_accept_through"): "connects to a local socket of this process",
     ("iarnet/providers/docker/exec_stream.py", "_connect"): "the caller sets a timeout",
     ("iarnet/providers/docker/ports.py", "_accepts_connection"): "runs inside a timeout block",
     ("iarnet/providers/grpc_health.py", "probe_grpc"): "the RPC uses the health check's `timeout_s`",

@@ -24,7 +24,7 @@ from workers.wiring.analysis import run_builtin_analysis
 if TYPE_CHECKING:
     import grpc
 
-PeerMethods = Mapping[str, "grpc.RpcMethodHandler"]
+RpcHandlers = Mapping[str, "grpc.RpcMethodHandler"]
 OnBind = Callable[[SocketAddress | None], None]
 """Called with the bound address, or with None when the first attempt to bind fails."""
 
@@ -56,7 +56,7 @@ class GrpcServers:
         elif address := self._settings.peer_address:
             await self._serve_tokens(address, "peer_listen_addr", {}, lambda _: None, with_analysis=True)
 
-    async def serve_strangers(self, address: SocketAddress, peer_methods: PeerMethods, on_bind: OnBind) -> None:
+    async def serve_strangers(self, address: SocketAddress, peer_methods: RpcHandlers, on_bind: OnBind) -> None:
         """Serve the peer port of a node outside a network."""
         with_analysis = self._settings.analysis_address is None
         await self._serve_tokens(address, "peer_listen_addr", peer_methods, on_bind, with_analysis=with_analysis)
@@ -77,7 +77,7 @@ class GrpcServers:
             await asyncio.Event().wait()
 
     async def _serve_tokens(
-        self, address: SocketAddress, key: str, peer_methods: PeerMethods, on_bind: OnBind, *, with_analysis: bool
+        self, address: SocketAddress, key: str, peer_methods: RpcHandlers, on_bind: OnBind, *, with_analysis: bool
     ) -> None:
         # Import in a thread, so that the node can resume its work in the meantime.
         create_server = await asyncio.to_thread(
@@ -98,7 +98,7 @@ class GrpcServers:
                     self._settings.grpc_address_file.unlink(missing_ok=True)
 
     def _import_server_factory(
-        self, peer_methods: PeerMethods, *, with_analysis: bool
+        self, peer_methods: RpcHandlers, *, with_analysis: bool
     ) -> Callable[[], Awaitable["grpc.aio.Server"]]:
         from api.rpc.analysis import AnalysisServicer
         from api.rpc.server import create_grpc_server

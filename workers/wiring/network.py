@@ -19,7 +19,8 @@ from iarnet.errors import Conflict, IarnetError, InvalidConfig, NodeUnreachable,
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES, filter_peer_addresses, parse_peer_address
 from iarnet.network.advertised_address import resolve_advertised_address
-from iarnet.network.base import NodeCredentials, PeerSink
+from iarnet.network.base import NodeCredentials, PeerMethods, PeerSink
+from iarnet.network.calls import NodePeerCalls
 from iarnet.network.description import check_node_id, describe_node, get_update_gap_s
 from iarnet.network.discovery import check_static_addresses, run_discovery
 from iarnet.network.membership.service import Membership
@@ -39,9 +40,16 @@ log = structlog.get_logger()
 
 @asynccontextmanager
 async def open_network(
-    settings: Settings, store: Store, servers: GrpcServers, clock: Callable[[], datetime]
+    settings: Settings,
+    store: Store,
+    servers: GrpcServers,
+    clock: Callable[[], datetime],
+    calls: NodePeerCalls,
+    methods: PeerMethods,
 ) -> AsyncIterator["NetworkService"]:
     """Run the node's network in the background during the block, and announce its departure at the end.
+
+    While the node is a member, `calls` reaches other members, and they can call `methods`.
 
     Raises:
         InvalidConfig: The node's identity is damaged or is not `agent.node_id`, or a configured address is refused.
@@ -51,7 +59,7 @@ async def open_network(
         sink = await stack.enter_async_context(open_peer_sink(store.peers, settings.node_name))
         membership = await stack.enter_async_context(open_membership(settings, clock, store.events))
         check_node_id(settings, membership.node_id)
-        service = membership.hooks = NetworkService(settings, store, sink, membership, servers, clock)
+        service = membership.hooks = NetworkService(settings, store, sink, membership, servers, clock, calls, methods)
         if settings.analysis_address:
             await stack.enter_async_context(run_in_background(servers.serve_analysis(), "gRPC server"))
         await stack.enter_async_context(run_in_background(service.run(), "network service"))
@@ -75,6 +83,8 @@ class NetworkService:
         membership: Membership,
         servers: GrpcServers,
         clock: Callable[[], datetime],
+        calls: NodePeerCalls,
+        methods: PeerMethods,
     ) -> None:
         self.membership = membership
         self.advertised_address = ""
@@ -83,6 +93,8 @@ class NetworkService:
         self._sink = sink
         self._servers = servers
         self._clock = clock
+        self._calls = calls
+        self._methods = methods
         self._mode: NetworkMode | None = None
         self._member_mode: MemberMode | None = None
         self._credentials: NodeCredentials | None = None
@@ -175,6 +187,7 @@ class NetworkService:
                 tasks.append(await stack.enter_async_context(run_in_background(discovery, "discovery")))
                 mode.add_addresses(known_addresses)
                 self._mode = mode
+                self._calls.set_client(self._member_mode.calls if self._member_mode else None)
                 self._problems.pop("mode", None)
                 while self.membership.credentials is credentials:
                     await self._refresh(mode)
@@ -182,6 +195,7 @@ class NetworkService:
                         raise RuntimeError(f"the {task.get_name()} has stopped")
         finally:
             self._mode = self._member_mode = self._published = None
+            self._calls.set_client(None)
             self.advertised_address = ""
             self._problems.pop("port", None)
             self._problems.pop("tls", None)
@@ -204,7 +218,15 @@ class NetworkService:
 
         if credentials is None:
             return PlaintextMode(self._settings, info, self._sink, self._clock)
-        self._member_mode = MemberMode(self._settings, info, self._sink, self._clock, credentials)
+        self._member_mode = MemberMode(
+            self._settings,
+            info,
+            self._sink,
+            self._clock,
+            credentials,
+            self._methods,
+            lambda: self.membership.allow_remote_access,
+        )
         return self._member_mode
 
     async def _start_server(

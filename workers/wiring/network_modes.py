@@ -4,19 +4,26 @@ import asyncio
 import random
 from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
+from functools import partial
 from typing import Protocol
 
+import grpc
+
 from api.rpc.peer import PeerServicer
+from api.rpc.peer_calls import CallDispatcher
 from iarnet.config.sections import SocketAddress
 from iarnet.config.settings import Settings
 from iarnet.errors import NodeUnreachable
 from iarnet.models.network import NodeInfo, Peer
 from iarnet.network.addresses import MAX_ADDRESSES
-from iarnet.network.base import NodeCredentials, PeerSink
+from iarnet.network.base import NodeCredentials, PeerMethods, PeerSink
 from iarnet.network.engine import GossipEngine
+from iarnet.network.transport.call_client import CallClient
+from iarnet.network.transport.connections import ConnectionPool
 from iarnet.network.transport.dialer import GrpcDialer
 from iarnet.network.transport.exchange import ExchangeOptions, PlaintextExchange
 from iarnet.network.transport.listener import create_member_server, create_server_credentials
+from iarnet.network.transport.relay import Relay
 from workers.process.grpc_server import GrpcServers, OnBind
 
 _POLL_INTERVAL_S = 0.05
@@ -66,10 +73,11 @@ class PlaintextMode(PlaintextExchange):
 
 
 class MemberMode:
-    """The mode of a member: gossip over links, and the two exchanges for other members.
+    """The mode of a member: gossip over links, calls, and the two exchanges for other members.
 
     Attributes:
         engine: The gossip engine.
+        calls: Calls other members while `run` is running.
     """
 
     def __init__(
@@ -79,6 +87,8 @@ class MemberMode:
         sink: PeerSink,
         clock: Callable[[], datetime],
         credentials: NodeCredentials,
+        methods: PeerMethods | None = None,
+        allows_remote_access: Callable[[], bool] = lambda: True,
     ) -> None:
         self._info = info
         self._clock = clock
@@ -86,18 +96,34 @@ class MemberMode:
         self._timeout_s = settings.gossip.timeout_s
         self._dialer = GrpcDialer(credentials, clock, self._timeout_s)
         self.engine = GossipEngine(credentials, self._dialer, sink, settings.gossip.to_preset(), clock)
+        self._relay = Relay(credentials, self.engine.locate_member, self._timeout_s)
+        self._dialer.on_callback = self._relay.answer_callback
+        self._pool = ConnectionPool(credentials, self._relay.list_routes, self._timeout_s)
+        self.calls = CallClient(credentials, self.engine.locate_member, self._pool)
+        dispatcher = CallDispatcher(
+            credentials, (self._relay.methods, methods or PeerMethods()), allows_remote_access
+        )
+        self._handlers = PeerServicer(self, credentials, dispatcher).create_handlers()
+        self._handlers["OpenStream"] = dispatcher.create_stream_handler()
+        self._relay.set_handlers(self._handlers)
+
+    def create_server(self) -> grpc.aio.Server:
+        """Create the server of the peer port."""
+        serve_link = partial(self._relay.serve_link, self.engine.serve_link)
+        return create_member_server(self._credentials, serve_link, self._clock, self._handlers)
 
     async def serve(self, servers: GrpcServers, address: SocketAddress, on_bind: OnBind) -> None:
         """Accept members until cancelled."""
-        methods = PeerServicer(self, self._credentials).create_handlers()
-        server = create_member_server(self._credentials, self.engine.serve_link, self._clock, methods)
-        await servers.serve_members(address, server, create_server_credentials(self._credentials), on_bind)
+        credentials = create_server_credentials(self._credentials)
+        await servers.serve_members(address, self.create_server(), credentials, on_bind)
 
     async def run(self) -> None:
-        """Gossip until cancelled, then send what the links have queued."""
+        """Gossip until cancelled, then end the calls and send what the links have queued."""
         try:
             await self.engine.run()
         finally:
+            await self._pool.aclose()
+            await self._relay.aclose()
             await self._dialer.aclose()
 
     async def probe_address(self, address: str) -> str:

@@ -4,7 +4,8 @@ import grpc
 
 from iarnet.errors import IarnetError, NodeUnreachable
 from iarnet.network.addresses import resolve_peer_address
-from iarnet.network.base import MAX_MESSAGE_BYTES, PEER_SERVER_NAME, TlsIdentity
+from iarnet.network.base import MAX_MESSAGE_BYTES, MAX_PAYLOAD_BYTES, PEER_SERVER_NAME, TlsIdentity
+from iarnet.network.membership.certificates import format_server_name
 from iarnet.network.transport.status import sanitize_text
 
 PEER_SERVICE = "iarnet.peer.v1.PeerService"
@@ -17,6 +18,7 @@ COMPRESSION_THRESHOLD_BYTES = 1024
 USER_AGENT = "iarnet"
 
 _KEEPALIVE_INTERVAL_MS = 20_000
+_CALL_KEEPALIVE_INTERVAL_MS = 2_000
 _KEEPALIVE_TIMEOUT_MS = 10_000
 
 CONNECTION_OPTIONS = (
@@ -27,7 +29,7 @@ CONNECTION_OPTIONS = (
     ("grpc.keepalive_timeout_ms", _KEEPALIVE_TIMEOUT_MS),
     ("grpc.http2.ping_timeout_ms", _KEEPALIVE_TIMEOUT_MS),
     ("grpc.http2.max_pings_without_data", 0),
-    ("grpc.http2.min_ping_interval_without_data_ms", _KEEPALIVE_INTERVAL_MS // 2),
+    ("grpc.http2.min_ping_interval_without_data_ms", _CALL_KEEPALIVE_INTERVAL_MS // 2),
     # Bandwidth probing adds a ping to almost every small message, and lets a sender fill ever larger windows.
     ("grpc.http2.bdp_probe", 0),
     ("grpc.http2.lookahead_bytes", 4 * MAX_MESSAGE_BYTES),
@@ -61,6 +63,25 @@ async def open_channel(
     credentials = grpc.ssl_channel_credentials(identity.authority, identity.key, identity.certificate)
     options = (*_CLIENT_OPTIONS, ("grpc.ssl_target_name_override", PEER_SERVER_NAME))
     return grpc.aio.secure_channel(target, credentials, options)
+
+
+async def open_member_channel(
+    address: str, identity: TlsIdentity, node_id: str, *, silence_timeout_s: float
+) -> grpc.aio.Channel:
+    """Return a channel for calls, on which TLS succeeds only with the member `node_id`. Raises like `open_channel`.
+
+    While a call is open, the connection is closed if a keepalive gets no answer within `silence_timeout_s`.
+    """
+    target = _format_target(await resolve_peer_address(address))
+    credentials = grpc.ssl_channel_credentials(identity.authority, identity.key, identity.certificate)
+    options = dict(_CLIENT_OPTIONS) | {
+        "grpc.ssl_target_name_override": format_server_name(node_id),
+        "grpc.max_receive_message_length": MAX_PAYLOAD_BYTES + 1024,
+        "grpc.keepalive_time_ms": _CALL_KEEPALIVE_INTERVAL_MS,
+        "grpc.keepalive_timeout_ms": int(1000 * silence_timeout_s),
+        "grpc.http2.ping_timeout_ms": int(1000 * silence_timeout_s),
+    }
+    return grpc.aio.secure_channel(target, credentials, tuple(options.items()))
 
 
 def choose_compression(size_bytes: int) -> grpc.Compression:

@@ -6,10 +6,12 @@ import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 
 import grpc
 
 from iarnet.errors import Forbidden, IarnetError, ProtocolMismatch, Unauthorized
+from iarnet.models.network import Member
 from iarnet.network.base import NodeCredentials
 from iarnet.network.transport import handshake
 from iarnet.network.transport.channels import PEER_SERVICE, create_unreachable_error, open_channel
@@ -22,9 +24,14 @@ _JOIN_HINT = "Run `iarnet network token` on an admin node, and `iarnet network j
 
 
 class GrpcDialer:
-    """Opens links with the node's current certificate. `timeout_s` limits connecting and the handshake together."""
+    """Opens links with the node's current certificate. `timeout_s` limits connecting and the handshake together.
+
+    Attributes:
+        on_callback: Receives the member and the token when the other end of a link requests a callback.
+    """
 
     def __init__(self, credentials: NodeCredentials, clock: Callable[[], datetime], timeout_s: float = 5.0) -> None:
+        self.on_callback: Callable[[Member, bytes], None] = lambda _member, _token: None
         self._credentials = credentials
         self._clock = clock
         self._timeout_s = timeout_s
@@ -49,6 +56,7 @@ class GrpcDialer:
             error.__context__ = None
             traceback.clear_frames(error.__traceback__)
             raise
+        link.on_callback = partial(self.on_callback, link.peer)
         task = asyncio.create_task(_run_link(link, channel))
         self._links[task] = link
         task.add_done_callback(self._links.pop)

@@ -3,6 +3,7 @@
 import asyncio
 import zlib
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Protocol
 
@@ -22,9 +23,10 @@ MAX_QUEUED_BYTES = 32 * MAX_MESSAGE_BYTES
 _MESSAGE_OVERHEAD_BYTES = 256
 # With this many unread messages, the link stops reading and HTTP/2 flow control slows the sender down.
 _MAX_UNREAD_MESSAGES = 8
+_MAX_QUEUED_CALLBACKS = 64
 _FLUSH_TIMEOUT_S = 2.0
 # gRPC raises `InvalidStateError` for a write to a finished call.
-_STREAM_ERRORS = (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError)
+STREAM_ERRORS = (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError)
 log = structlog.get_logger()
 
 
@@ -32,9 +34,9 @@ class FrameStream(Protocol):
     """The methods that a client's call and a server's context share."""
 
     async def read(self) -> Any:
-        """Return the next `Frame`, or `grpc.aio.EOF`."""
+        """Return the next frame, or `grpc.aio.EOF`."""
 
-    async def write(self, frame: Frame, /) -> None:
+    async def write(self, frame: Any, /) -> None:
         """Send a frame."""
 
 
@@ -43,13 +45,16 @@ class StreamLink:
 
     Attributes:
         close_reason: Why either end closed the link; empty while it is open or if no reason was given.
+        on_callback: Receives the token of each callback that the other end requests.
     """
 
     def __init__(self, stream: FrameStream, peer: Member, peer_certificate: bytes) -> None:
         self.peer = peer
         self.peer_certificate = peer_certificate
         self.close_reason = ""
+        self.on_callback: Callable[[bytes], None] = lambda _: None
         self._stream = stream
+        self._callbacks: deque[bytes] = deque(maxlen=_MAX_QUEUED_CALLBACKS)
         self._outbox: deque[bytes] = deque()
         self._queued_bytes = 0
         self._inbox: deque[bytes] = deque()
@@ -71,6 +76,11 @@ class StreamLink:
         else:
             self._outbox.append(message)
             self._can_write.set()
+
+    def request_callback(self, token: bytes) -> None:
+        """Ask the other end to open a relayed connection. The request overtakes queued messages, and may be lost."""
+        self._callbacks.append(token)
+        self._can_write.set()
 
     async def receive(self) -> bytes | None:
         """Return the next message, or None once the link is closed. Cancelling the call loses no message."""
@@ -113,8 +123,11 @@ class StreamLink:
                 if frame.WhichOneof("kind") == "close":
                     reason = sanitize_text(frame.close)
                     break
-                await self._deliver(frame)
-        except _STREAM_ERRORS as error:
+                if frame.WhichOneof("kind") == "callback":
+                    self.on_callback(frame.callback)
+                else:
+                    await self._deliver(frame)
+        except STREAM_ERRORS as error:
             if isinstance(error, grpc.aio.AioRpcError):
                 reason = f"{reason} ({sanitize_text(error.details() or '')})"
         finally:
@@ -135,12 +148,15 @@ class StreamLink:
 
     async def _write_frames(self) -> None:
         # If a write fails, the reader closes the link once it has delivered what arrived before.
-        with suppress(*_STREAM_ERRORS):
+        with suppress(*STREAM_ERRORS):
             while self._outbox or not self._closed.is_set():
                 await self._write_next()
             await self._stream.write(Frame(close=self.close_reason))
 
     async def _write_next(self) -> None:
+        if self._callbacks:
+            await self._stream.write(Frame(callback=self._callbacks.popleft()))
+            return
         if not self._outbox:
             self._can_write.clear()
             await self._can_write.wait()

@@ -12,7 +12,7 @@ import structlog
 
 from iarnet.errors import Conflict, IarnetError, InvalidInput, Unauthorized
 from iarnet.models.network import Member
-from iarnet.network.base import Link, NodeCredentials, TlsIdentity
+from iarnet.network.base import NodeCredentials, TlsIdentity
 from iarnet.network.transport import handshake
 from iarnet.network.transport.channels import CONNECTION_OPTIONS, PEER_SERVICE_NAMES
 from iarnet.network.transport.link import StreamLink
@@ -28,7 +28,8 @@ _SERVER_OPTIONS = (
     *CONNECTION_OPTIONS,
     # With SO_REUSEPORT, two nodes could bind the same port and each receive some of the calls.
     ("grpc.so_reuseport", 0),
-    ("grpc.max_concurrent_streams", 32),
+    # Above a member's limits for calls and streams, so that it gets an error instead of waiting.
+    ("grpc.max_concurrent_streams", 640),
     # A revoked member can still complete TLS, but it cannot keep a call open, and so loses the connection.
     ("grpc.max_connection_idle_ms", 10_000),
 )
@@ -37,7 +38,7 @@ log = structlog.get_logger()
 
 def create_member_server(
     credentials: NodeCredentials,
-    serve_link: Callable[[Link], Awaitable[None]],
+    serve_link: Callable[[StreamLink], Awaitable[None]],
     clock: Callable[[], datetime],
     methods: Mapping[str, grpc.RpcMethodHandler] | None = None,
 ) -> grpc.aio.Server:
@@ -47,15 +48,22 @@ def create_member_server(
         credentials: Decides who is admitted.
         serve_link: Uses an incoming link, which is closed when it returns.
         clock: Returns the current time.
-        methods: Further unary methods of the peer service, by name. Each must call `admit_caller`, because the
-            caller may be revoked while its request is on the way.
+        methods: Further methods of the peer service, as for `create_call_server`.
     """
-    server = grpc.aio.server(options=(*_SERVER_OPTIONS, *create_connection_limits()))
     acceptor = _LinkAcceptor(credentials, serve_link, clock)
     link = grpc.stream_stream_rpc_method_handler(acceptor.accept, Frame.FromString, Frame.SerializeToString)
+    return create_call_server(credentials, {"Link": link, **(methods or {})})
+
+
+def create_call_server(credentials: NodeCredentials, methods: Mapping[str, grpc.RpcMethodHandler]) -> grpc.aio.Server:
+    """Create a server for members with these methods of the peer service, by name.
+
+    Each method must call `admit_caller`. A unary one is also checked before its request is read.
+    """
+    server = grpc.aio.server(options=(*_SERVER_OPTIONS, *create_connection_limits()))
     reader, admit = RequestReader(), partial(admit_caller, credentials=credentials)
-    unary = {name: reader.wrap_handler(handler, admit) for name, handler in (methods or {}).items()}
-    add_peer_methods(server, {"Link": link, **unary})
+    wrapped = {name: reader.wrap_handler(each, admit) for name, each in methods.items() if each.unary_unary}
+    add_peer_methods(server, {**methods, **wrapped})
     return server
 
 
@@ -103,7 +111,7 @@ class _LinkAcceptor:
     def __init__(
         self,
         credentials: NodeCredentials,
-        serve_link: Callable[[Link], Awaitable[None]],
+        serve_link: Callable[[StreamLink], Awaitable[None]],
         clock: Callable[[], datetime],
     ) -> None:
         self._credentials = credentials

@@ -1,5 +1,8 @@
 """Conversion between errors and gRPC statuses, in gRPC's richer error model (`google.rpc.Status`)."""
 
+from itertools import islice
+from typing import Any
+
 import grpc
 from google.protobuf.message import DecodeError
 from google.rpc.error_details_pb2 import ErrorInfo
@@ -7,6 +10,7 @@ from google.rpc.status_pb2 import Status
 from grpc_status import rpc_status
 
 from iarnet.errors import IarnetError, error_from_details
+from iarnet.rpc.peer_pb2 import Error
 
 _DOMAIN = "iarnet"
 _HTTP_TO_GRPC_STATUS = {
@@ -23,6 +27,10 @@ _HTTP_TO_GRPC_STATUS = {
 }
 # Error details are sent as trailing metadata, which clients limit to 8 KiB.
 _MAX_DETAIL_CHARS = 1000
+_MAX_MESSAGE_CHARS = 4000
+_MAX_LOG_LINES = 40
+_MAX_OBSERVED = 8
+_MAX_SHORT_CHARS = 255
 
 
 async def abort_with_error(context: grpc.aio.ServicerContext, error: IarnetError) -> None:
@@ -51,6 +59,33 @@ def decode_refusal(failure: grpc.aio.AioRpcError, address: str) -> IarnetError |
     return error_from_details({"code": info.reason, "message": message, "where": address, "hint": hint})
 
 
+def encode_error(error: IarnetError) -> Error:
+    """Return a handler's error for its caller. Long texts are shortened, so that it fits a message."""
+    return Error(**_limit_details(error))
+
+
+def decode_error(error: Error) -> IarnetError:
+    """Return the error that another node sent, shortened and without control characters."""
+    return error_from_details(_limit_details(error))
+
+
 def sanitize_text(text: str) -> str:
     """Shorten another node's text and replace its control characters, so that it is safe in logs and terminals."""
     return "".join(char if char.isprintable() else "?" for char in text[:_MAX_DETAIL_CHARS])
+
+
+def _limit_details(error: IarnetError | Error) -> dict[str, Any]:
+    observed = islice(error.observed.items(), _MAX_OBSERVED)
+    return {
+        "code": sanitize_text(error.code[:_MAX_SHORT_CHARS]),
+        "message": _sanitize_lines(error.message),
+        "where": sanitize_text(error.where),
+        "hint": _sanitize_lines(error.hint),
+        "component": sanitize_text(error.component[:_MAX_SHORT_CHARS]),
+        "log": [sanitize_text(line.replace("\t", " ")) for line in error.log[-_MAX_LOG_LINES:]],
+        "observed": {sanitize_text(key[:_MAX_SHORT_CHARS]): sanitize_text(value) for key, value in observed},
+    }
+
+
+def _sanitize_lines(text: str) -> str:
+    return "".join(char if char.isprintable() or char == "\n" else "?" for char in text[:_MAX_MESSAGE_CHARS])
