@@ -10,6 +10,7 @@ from temporalio import activity
 from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
+from activities.prepare.networking import NetworkingRequest, NetworkPlan, NetworkPlanner
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.errors import (
@@ -22,10 +23,9 @@ from iarnet.errors import (
 )
 from iarnet.models.activity_io import PrepareChangeInput
 from iarnet.models.app import Revision
-from iarnet.models.component import Component
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
-from iarnet.models.lease import HostPort, Lease
+from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
@@ -34,16 +34,9 @@ from iarnet.placement.capacity import allocatable_resources
 from iarnet.placement.scheduler import place_components
 from iarnet.planning.data_location import pin_demands_to_data, select_demands
 from iarnet.planning.dependency_graph import dependency_closure
-from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
-from iarnet.planning.gateway_ports import (
-    GatewayPortsDiff,
-    add_gateway_listener_operations,
-    find_components_with_stale_addresses,
-)
 from iarnet.planning.image_pulls import add_image_pull_operations
 from iarnet.planning.irreversible_effects import find_irreversible_effects, find_unremovable_instances
-from iarnet.planning.network_size import assign_network_sizes
 from iarnet.planning.operation_batches import group_into_batches
 from iarnet.planning.plan_notes import (
     downtime_notes,
@@ -57,7 +50,6 @@ from iarnet.planning.plan_notes import (
     unremovable_instance_notes,
 )
 from iarnet.planning.public_urls import https_urls_by_port
-from iarnet.planning.publish_policy import data_exposure_warnings
 from iarnet.planning.resource_demands import (
     deployment_leases,
     placement_demand,
@@ -66,7 +58,6 @@ from iarnet.planning.resource_demands import (
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import require_host_ports
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -96,6 +87,7 @@ class PlanningActivities:
         self._store = store
         self._providers = providers
         self._ports = ports
+        self._networking = NetworkPlanner(providers, ports)
         self._revisions = revisions
         self._owner = owner
         self._node = node
@@ -218,7 +210,12 @@ class PlanningActivities:
             placement = self._place(request.avoid_providers, revision, snapshot, scope)
         except (InsufficientCapacity, VolumeUnavailable) as error:
             raise _retryable_in_rollback(prepare, snapshot, error) from None
-        desired, port_diffs, notes = await self._desired_state(prepare, target, placement, snapshot, scope)
+        network = await self._plan_network(prepare, revision, placement, snapshot, scope)
+        desired = [
+            DesiredInstance(spec, provider_id, target.builds.get(spec.component))
+            for provider_id, each in network.providers.items()
+            for spec in each.specs
+        ]
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
         operations, kept = diff_instances(
             InstanceDiffInput(
@@ -233,17 +230,12 @@ class PlanningActivities:
                 scope=scope,
                 unreachable=snapshot.unreachable,
                 restart=() if prepare.compensation else request.restart,
-                force_replace=find_components_with_stale_addresses(
-                    snapshot.specs, (each.spec for each in desired), revision.components
-                ),
+                force_replace=network.stale_components,
             )
         )
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
         operations = add_image_pull_operations(operations, snapshot.actual, builders)
-        operations = add_gateway_listener_operations(
-            operations, snapshot.complete_port_diffs(port_diffs, kept, scope), snapshot.actual
-        )
-        operations = assign_network_sizes(operations, kept)
+        operations = network.add_operations(operations, kept)
         if not prepare.dry_run:
             await self._reserve(deployment_leases(operations, prepare.deployment.epoch), snapshot)
         return Plan(
@@ -257,7 +249,7 @@ class PlanningActivities:
             placement=placement,
             notes=(
                 *target.notes,
-                *notes,
+                *network.notes,
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),
                 *rotated_secret_notes(snapshot.previous, revision),
@@ -304,62 +296,28 @@ class PlanningActivities:
             app=revision.app,
         )
 
-    async def _desired_state(
+    async def _plan_network(
         self,
         prepare: PrepareChangeInput,
-        target: TargetRevision,
+        revision: Revision,
         placement: Placement,
         snapshot: AppStateSnapshot,
         scope: set[str] | None,
-    ) -> tuple[list[DesiredInstance], dict[str, GatewayPortsDiff], list[str]]:
-        desired: list[DesiredInstance] = []
-        notes: list[str] = []
-        port_diffs: dict[str, GatewayPortsDiff] = {}
+    ) -> NetworkPlan:
         domains = await self._store.domains.list(prepare.request.app)
-        public_urls = partial(https_urls_by_port, domains=domains, https_port=self._https_port)
-        for provider_id in sorted({a.provider_id for a in placement.assignments}):
-            placed = [c for c in target.revision.components if placement.get_provider_id(c.name) == provider_id]
-            components = [self._ports.policy.resolve_addresses(component) for component in placed]
-            host_ports, port_notes = await self._ports.allocate(
-                prepare.request.app,
-                components,
-                self._providers.get(provider_id),
-                snapshot.host_ports(provider_id),
-                prepare.dry_run,
-                snapshot.untouched_components(scope),
-            )
-            specs = partial(
-                build_instance_specs,
-                target.revision,
-                host_ports=host_ports,
+        return await self._networking.plan(
+            NetworkingRequest(
+                revision=revision,
+                placement=placement,
+                snapshot=snapshot,
+                scope=scope,
                 owner=self._owner,
                 epoch=prepare.deployment.epoch,
-                public_urls=public_urls,
+                public_urls=partial(https_urls_by_port, domains=domains, https_port=self._https_port),
+                dry_run=prepare.dry_run,
+                rolling_back=prepare.compensation,
             )
-            proxied = snapshot.proxied_components(provider_id, components, specs, rolling_back=prepare.compensation)
-            foreign_ports = await self._foreign_ports(provider_id, proxied, snapshot)
-            port_diffs[provider_id], gateway_notes = snapshot.diff_gateway_ports(
-                provider_id, proxied, host_ports, scope, foreign_ports
-            )
-            notes += [*port_notes, *data_exposure_warnings(components, host_ports), *gateway_notes]
-            address_indexes = {port.component: port.address_index for port in port_diffs[provider_id].after}
-            for component in components:
-                build = target.builds.get(component.name)
-                desired += [
-                    DesiredInstance(spec, provider_id, build) for spec in specs(component, served=address_indexes)
-                ]
-        return desired, port_diffs, notes
-
-    async def _foreign_ports(
-        self, provider_id: str, components: Sequence[Component], snapshot: AppStateSnapshot
-    ) -> set[HostPort]:
-        """Return the wanted ports that a foreign process has bound on all addresses of the provider's host."""
-        served = {(port.port, port.transport) for port in snapshot.served_ports(provider_id)}
-        desired = {(port.port, port.transport) for component in components for port in component.ports} - served
-        if not desired:
-            return set()
-        host = require_host_ports(self._providers.get(provider_id))
-        return {host_port for host_port in desired if not await host.is_host_port_free(*host_port, published=False)}
+        )
 
     async def _reserve(self, reservations: list[Lease], snapshot: AppStateSnapshot) -> None:
         limits = {provider_id: allocatable_resources(state) for provider_id, state in snapshot.states.items()}

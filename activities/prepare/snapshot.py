@@ -1,32 +1,20 @@
 """Snapshot of an application's actual state, taken before planning."""
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import Protocol
+from collections.abc import Collection
+from dataclasses import dataclass
 
 from iarnet.models.app import Revision
-from iarnet.models.component import Component
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort
-from iarnet.models.plan import KeptInstance
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
-from iarnet.planning.gateway_ports import GatewayPortsDiff, assign_gateway_ports
-from iarnet.planning.route_resolution import RouteResolver
 from iarnet.providers.base import Providers
 from iarnet.store.base import Store
 
 # Other endpoints were draining when their change ended. If their instances are kept, they are admitted again.
 _ADMITTED_STATES = ("active", "suspended")
-
-
-class InstanceSpecFactory(Protocol):
-    """Builds the instance specs of a component."""
-
-    def __call__(self, component: Component, *, served: Mapping[str, int] | None = None) -> list[InstanceSpec]:
-        """Return one spec per replica. `served` maps the components behind the gateway to their address indexes."""
 
 
 @dataclass(frozen=True)
@@ -81,79 +69,6 @@ class AppStateSnapshot:
         """Return the ports that a provider's gateway currently serves for the application."""
         local = [service for service in self.services if service.provider_id == provider_id]
         return tuple(ServedPort(**service.model_dump(include=set(ServedPort.model_fields))) for service in local)
-
-    def proxied_components(
-        self, provider_id: str, components: Sequence[Component], specs: InstanceSpecFactory, *, rolling_back: bool
-    ) -> list[Component]:
-        """Return the components to put behind the provider's gateway.
-
-        In a rollback, components that the reverted change did not reach keep their current mode, direct or proxied.
-        """
-        has_gateway = self.states[provider_id].info.capabilities.gateway
-        if not rolling_back:
-            return list(components) if has_gateway else []
-        served = {port.component for port in self.served_ports(provider_id)}
-
-        def is_proxied(c: Component) -> bool:
-            stays_proxied = c.name in served and self._all_running(specs(c, served={c.name: 0}), provider_id)
-            return stays_proxied or (has_gateway and not self._all_running(specs(c), provider_id))
-
-        return [component for component in components if is_proxied(component)]
-
-    def diff_gateway_ports(
-        self,
-        provider_id: str,
-        components: Sequence[Component],
-        host_ports: Mapping[str, int],
-        scope: set[str] | None,
-        held: Collection[HostPort] = (),
-    ) -> tuple[GatewayPortsDiff, list[str]]:
-        """Return the gateway ports before and after the change, and notes for the plan.
-
-        Ports of components outside `scope` are preserved.
-        """
-        untouched = self._untouched_ports(provider_id, scope)
-        lowest = self.states[provider_id].info.capabilities.lowest_port
-        resolved = {name: index for spec in self.specs for name, index in spec.gateway_hosts.items()}
-        ports, notes = assign_gateway_ports(components, host_ports, untouched.before, lowest, held, resolved)
-        found = replace(untouched, after=(*untouched.after, *ports))
-        return found, [*notes, *self._broken_route_notes(found)]
-
-    def complete_port_diffs(
-        self, port_diffs: Mapping[str, GatewayPortsDiff], kept: Sequence[KeptInstance], scope: set[str] | None
-    ) -> dict[str, GatewayPortsDiff]:
-        """Extend `port_diffs` with kept instances that are not yet admitted, and with the providers being vacated."""
-        vacated = {service.provider_id for service in self.services} - {*port_diffs, *self.unreachable}
-        found = {provider_id: self._untouched_ports(provider_id, scope) for provider_id in vacated}
-        for provider_id, each in port_diffs.items():
-            proxied = {port.component for port in each.after}
-            unadmitted = [k for k in kept if k.provider_id == provider_id and k.instance not in self.admitted]
-            found[provider_id] = replace(each, admits=tuple(k.instance for k in unadmitted if k.component in proxied))
-        return found
-
-    def _all_running(self, specs: Iterable[InstanceSpec], provider_id: str) -> bool:
-        """Check whether every spec has a matching running instance, from any revision."""
-        running = (i for i in self.actual if i.provider_id == provider_id and i.state == "running")
-        existing = {(i.component, i.replica, i.spec_hash) for i in running}
-        return all((spec.component, spec.replica, spec.spec_hash) in existing for spec in specs)
-
-    def _broken_route_notes(self, port_diff: GatewayPortsDiff) -> list[str]:
-        """Return notes about routes whose backends the change removes."""
-        before, after = RouteResolver(port_diff.before), RouteResolver(port_diff.after)
-        notes_by_route = [
-            (route.id, before.resolve(route).notes, after.resolve(route).notes) for route in self.routes
-        ]
-        return [
-            f"route {id}: {note}"
-            for id, old_notes, new_notes in notes_by_route
-            for note in new_notes
-            if note not in old_notes
-        ]
-
-    def _untouched_ports(self, provider_id: str, scope: set[str] | None) -> GatewayPortsDiff:
-        """Return the port diff that keeps only the ports of components outside `scope`."""
-        before = self.served_ports(provider_id)
-        return GatewayPortsDiff(before, tuple(p for p in before if scope is not None and p.component not in scope))
 
 
 async def load_app_snapshot(store: Store, providers: Providers, owner: str, name: str) -> AppStateSnapshot:

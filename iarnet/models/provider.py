@@ -11,6 +11,7 @@ from iarnet.models.resources import Capacity, ProviderLimits, Resources
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
 ProviderStatus = Literal["active", "unreachable", "draining"]
+NetworkingKind = Literal["gateway", "direct"]
 ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
 
@@ -43,6 +44,11 @@ class ProviderCapabilities(Value):
     tunnels: bool = False
     lowest_port: int = 1
     fencing: Literal["strong", "node", "none"] = "node"
+
+    @property
+    def networking(self) -> NetworkingKind:
+        """How the provider's instances reach each other and are published."""
+        return "gateway" if self.gateway else "direct"
 
 
 class ProviderInfo(Value):

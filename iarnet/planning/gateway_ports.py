@@ -22,12 +22,14 @@ from iarnet.planning.workload_bounds import clamp_health_check
 class GatewayPortsDiff:
     """The ports that one provider's gateway serves before and after a change.
 
-    `admits` names instances that the change keeps but that still have to be admitted to traffic.
+    `admits` names instances that the change keeps but that still have to be admitted to traffic. `imported` names
+    the components in `after` that run only on other providers.
     """
 
     before: tuple[ServedPort, ...] = ()
     after: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
+    imported: frozenset[str] = frozenset()
 
 
 def assign_gateway_ports(
@@ -62,15 +64,28 @@ def assign_gateway_ports(
     found: list[ServedPort] = []
     notes: list[str] = []
     for component in (c for c in components if c.kind != "job" and c.ports):
-        wanted = [_to_served_port(component, port, host_ports) for port in component.ports]
-        if obstacle := _obstacle(wanted, lowest_port, foreign_ports):
+        if obstacle := find_gateway_obstacle(component, host_ports, lowest_port, foreign_ports):
             notes.append(f"{component.name} is reached directly, not through the gateway: {obstacle}")
             continue
         if component.name not in indexes:
             former = resolved.get(component.name)
             indexes[component.name] = next(unused) if former is None or former in indexes.values() else former
+        wanted = (_to_served_port(component, port, host_ports) for port in component.ports)
         found += [port.model_copy(update={"address_index": indexes[component.name]}) for port in wanted]
     return tuple(found), notes
+
+
+def find_gateway_obstacle(
+    component: Component, host_ports: Mapping[str, int], lowest_port: int, foreign_ports: Collection[OptionalHostPort]
+) -> str:
+    """Return why the gateway cannot serve the component, or "". The arguments are those of `assign_gateway_ports`."""
+    wanted = [_to_served_port(component, port, host_ports) for port in component.ports]
+    low = [number for port in wanted for number in (port.port, port.host_port) if number and number < lowest_port]
+    if low:
+        return f"this node lacks the privileges to bind port {low[0]}"
+    if occupied := [port.port for port in wanted if _port_and_transport(port) in foreign_ports]:
+        return f"another process on the host has bound port {occupied[0]} on all addresses"
+    return ""
 
 
 def find_components_with_stale_addresses(
@@ -97,7 +112,8 @@ def add_gateway_listener_operations(
     """Add the `serve` operations that open and close gateway listeners to a plan.
 
     They are ordered so that a starting instance finds its dependencies' addresses open, no instance is removed before
-    the kept ones receive traffic, and a host port is free before its next holder binds it.
+    the kept ones receive traffic, and a host port is free before its next holder binds it. Traffic crosses
+    providers, so every gateway opens before any instance starts or stops, and closes after the last one has.
     """
     plan = list(operations)
     for provider_id, each in sorted(port_diffs.items()):
@@ -118,7 +134,7 @@ class _ListenerPlanner:
         self._listeners = port_diff.before
         self._last: tuple[str, ...] = ()
         local = [op for op in plan if op.provider_id == provider_id]
-        self._handover = PortHandover(port_diff.before, port_diff.after, local, actual)
+        self._handover = PortHandover(port_diff.before, _keep_departing_host_ports(port_diff, local), local, actual)
 
     def plan(self) -> list[Operation]:
         self._open()
@@ -133,7 +149,10 @@ class _ListenerPlanner:
         first = self._handover.initial_listeners()
         if set(first) != set(self._listeners) or self._port_diff.admits:
             open_op = self._serve_operation("serve", first, "create routes", admits=self._port_diff.admits)
-            self._plan = [open_op, *self._make_depend_on(open_op, "deploy", "remove")]
+            waiting = (
+                _add_dependency(op, open_op.id) if op.kind in ("deploy", "remove") else op for op in self._plan
+            )
+            self._plan = [open_op, *waiting]
 
     def _release_to_instance(self, deploy: Operation) -> None:
         """Release the gateway's host ports just before the instance that binds them starts."""
@@ -170,10 +189,14 @@ class _ListenerPlanner:
 
     def _close(self) -> None:
         if set(self._port_diff.after) != set(self._listeners):
-            after = tuple(op.id for op in self._plan if self._is_local(op, "serve", "deploy", "ready", "remove"))
+            after = tuple(
+                op.id for op in self._plan if op.kind in ("deploy", "ready", "remove") or self._is_local(op, "serve")
+            )
             self._last = ()
             close_op = self._serve_operation("close", self._port_diff.after, "remove unused routes", after=after)
-            self._plan = [*self._make_depend_on(close_op, "release"), close_op]
+            releases = [op for op in self._plan if self._is_local(op, "release")]
+            others = [op for op in self._plan if op not in releases]
+            self._plan = [*others, close_op, *(_add_dependency(op, close_op.id) for op in releases)]
 
     def _serve_operation(
         self, step: str, serves: tuple[ServedPort, ...], reason: str, component: str = "", **fields: tuple[str, ...]
@@ -185,11 +208,26 @@ class _ListenerPlanner:
             id=id, kind="serve", provider_id=self._provider_id, serves=serves, after=after, reason=reason, **fields
         )
 
-    def _make_depend_on(self, first: Operation, *kinds: str) -> list[Operation]:
-        return [_add_dependency(op, first.id) if self._is_local(op, *kinds) else op for op in self._plan]
-
     def _is_local(self, operation: Operation, *kinds: str) -> bool:
         return operation.provider_id == self._provider_id and operation.kind in kinds
+
+
+def _keep_departing_host_ports(port_diff: GatewayPortsDiff, local: Sequence[Operation]) -> tuple[ServedPort, ...]:
+    """Return the new ports, with the host ports of components that move away unless another holder needs them.
+
+    Such a component stays published here until the listeners are closed, by when it is ready elsewhere.
+    """
+    needed = {(port.host_port, port.transport) for port in port_diff.after}
+    needed |= {(port.host_port, port.protocol) for op in local if op.spec for port in op.spec.ports}
+    departing = {
+        (port.component, *_port_and_transport(port)): {"host_port": port.host_port, "host_ip": port.host_ip}
+        for port in port_diff.before
+        if port.host_port and port.component in port_diff.imported and (port.host_port, port.transport) not in needed
+    }
+    return tuple(
+        port.model_copy(update=departing.get((port.component, *_port_and_transport(port))))
+        for port in port_diff.after
+    )
 
 
 def _to_served_port(component: Component, port: Port, host_ports: Mapping[str, int]) -> ServedPort:
@@ -212,16 +250,6 @@ def _health_check_for(component: Component, port: Port) -> HealthCheck | None:
         return None
     probed_port = check.port or next((p.port for p in component.ports if p.transport == "tcp"), None)
     return check if (probed_port, "tcp") == (port.port, port.transport) else None
-
-
-def _obstacle(wanted: Sequence[ServedPort], lowest_port: int, foreign_ports: Collection[OptionalHostPort]) -> str:
-    """Return why the gateway cannot serve these ports, or ""."""
-    low = [number for port in wanted for number in (port.port, port.host_port) if number and number < lowest_port]
-    if low:
-        return f"this node lacks the privileges to bind port {low[0]}"
-    if occupied := [port.port for port in wanted if _port_and_transport(port) in foreign_ports]:
-        return f"another process on the host has bound port {occupied[0]} on all addresses"
-    return ""
 
 
 def _port_and_transport(port: ServedPort) -> tuple[int, str]:

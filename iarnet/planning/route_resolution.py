@@ -91,3 +91,16 @@ def _unavailable_notes(route: Route, unavailable: Iterable[RouteBackend], others
 def _format_target(target: Route | RouteBackend) -> str:
     revision = f"@r{target.revision}" if isinstance(target, RouteBackend) and target.revision else ""
     return target.component + (f":{target.port}" if target.port else "") + revision
+
+
+def broken_route_notes(
+    routes: Sequence[Route], before: Sequence[ServedPort], after: Sequence[ServedPort]
+) -> list[str]:
+    """Return notes about the routes that lose a backend when the served ports change from `before` to `after`."""
+    old, new = RouteResolver(before), RouteResolver(after)
+    return [
+        f"route {route.id}: {note}"
+        for route in routes
+        for note in new.resolve(route).notes
+        if note not in old.resolve(route).notes
+    ]

@@ -199,7 +199,8 @@ async def test_migration_moves_deployed_revision_off_lost_provider(harness: Plan
     request = ChangeRequest(app="shop", cause="heal", revision=moved.revision)
     plan = await harness.plan(await harness.begin(request))
     assert [(op.kind, op.instance, op.provider_id) for op in plan.operations] == [
-        ("remove", "iarnet-shop-web-r1-0", "one")
+        ("remove", "iarnet-shop-web-r1-0", "one"),
+        ("release", "", "one"),
     ], "the leftover instance is removed when its provider is back"
     assert [kept.instance for kept in plan.kept] == ["iarnet-shop-web-r2-0"]
 
@@ -218,7 +219,8 @@ async def test_rollback_renumbers_revision_that_runs_on_lost_provider(
     healed = ChangeRequest(app="shop", cause="heal", revision=back.revision)
     plan = await harness.plan(await harness.begin(healed))
     assert [(op.kind, op.instance, op.provider_id) for op in plan.operations] == [
-        ("remove", "iarnet-shop-web-r1-0", "one")
+        ("remove", "iarnet-shop-web-r1-0", "one"),
+        ("release", "", "one"),
     ]
 
 

@@ -188,7 +188,7 @@ def test_addresses_open_before_anything_starts() -> None:
     assert plan[0].kind == "serve"
     assert plan[0].serves == (WEB, DB)
     assert after(plan, "deploy.web") == ("serve.p",)
-    assert after(plan, "deploy.far") == ()
+    assert after(plan, "deploy.far") == ("serve.p",), "traffic crosses providers"
 
 
 def test_unchanged_listeners_need_no_operation() -> None:

@@ -1,0 +1,378 @@
+"""Planning of an application's networking on each of its providers, with one strategy per kind of networking.
+
+A provider that runs part of an application serves all of its components. Its gateway forwards the traffic for
+instances on other providers through tunnels.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Protocol
+
+from activities.prepare.host_ports import HostPortAllocator
+from activities.prepare.snapshot import AppStateSnapshot
+from iarnet.errors import ProviderRefused
+from iarnet.models.app import Revision
+from iarnet.models.component import Component
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.lease import HostPort
+from iarnet.models.placement import Placement
+from iarnet.models.plan import KeptInstance, Operation
+from iarnet.models.provider import NetworkingKind, ProviderCapabilities
+from iarnet.planning.desired_state import build_instance_specs
+from iarnet.planning.gateway_ports import (
+    GatewayPortsDiff,
+    add_gateway_listener_operations,
+    assign_gateway_ports,
+    find_components_with_stale_addresses,
+    find_gateway_obstacle,
+)
+from iarnet.planning.network_size import assign_network_sizes
+from iarnet.planning.publish_policy import data_exposure_warnings
+from iarnet.planning.remote_names import check_remote_names
+from iarnet.planning.route_resolution import broken_route_notes
+from iarnet.providers.base import Providers
+from iarnet.providers.capabilities import require_host_ports
+
+
+@dataclass(frozen=True)
+class NetworkingRequest:
+    """The change whose networking is planned.
+
+    Attributes:
+        scope: The components that the change deploys; None means all.
+        owner: The installation's owner label.
+        public_urls: Returns a component's HTTPS URLs by port.
+        dry_run: Choose host ports without claiming them.
+    """
+
+    revision: Revision
+    placement: Placement
+    snapshot: AppStateSnapshot
+    scope: Collection[str] | None
+    owner: str
+    epoch: int
+    public_urls: Callable[[Component], Mapping[int, str]] | None = None
+    dry_run: bool = False
+    rolling_back: bool = False
+
+    @cached_property
+    def components_by_provider(self) -> dict[str, set[str]]:
+        """The components on each provider after the change, including those outside its scope."""
+        found = {id: {*self.placement.list_components(id)} for id in self.placement.provider_ids}
+        unfinished, active = {spec.name for spec in self.snapshot.specs}, self.snapshot.active
+        untouched = [i for i in self.snapshot.actual if i.name in unfinished and not self.includes(i.component)]
+        # An instance on a lost provider stays on record after it was replaced.
+        reachable = {i.component for i in untouched if i.provider_id in active}
+        for instance in untouched:
+            if instance.provider_id in active or instance.component not in reachable:
+                found.setdefault(instance.provider_id, set()).add(instance.component)
+        return dict(sorted(found.items()))
+
+    @property
+    def is_split(self) -> bool:
+        """Whether the application runs on several providers after the change."""
+        return len(self.components_by_provider) > 1
+
+    def includes(self, component: str) -> bool:
+        """Return whether the change deploys the component."""
+        return self.scope is None or component in self.scope
+
+    def get_capabilities(self, provider_id: str) -> ProviderCapabilities:
+        """Return a provider's last observed capabilities."""
+        return self.snapshot.states[provider_id].info.capabilities
+
+    def build_specs(
+        self, provider_id: str, component: Component, host_ports: Mapping[str, int], served: Mapping[str, int]
+    ) -> list[InstanceSpec]:
+        """Build the specs of the component's replicas on one provider, as `build_instance_specs` does."""
+        specs = build_instance_specs(
+            self.revision, component, host_ports, self.owner, self.epoch, served, self.public_urls
+        )
+        return [spec for spec in specs if self.placement.get_provider_id(spec.component, spec.replica) == provider_id]
+
+
+@dataclass(frozen=True)
+class ProviderNetworkPlan:
+    """The specs of the instances that a change wants on one provider, its gateway's ports, and notes for the user."""
+
+    specs: tuple[InstanceSpec, ...]
+    ports: GatewayPortsDiff
+    notes: tuple[str, ...] = ()
+
+
+class Networking(Protocol):
+    """A way in which the instances on a provider reach each other and are published."""
+
+    async def plan(self, request: NetworkingRequest, provider_id: str) -> ProviderNetworkPlan:
+        """Plan the application's networking on one provider.
+
+        Raises:
+            PortTaken: A required host port is in use.
+            ProviderRefused: The provider cannot reach a component, or cannot make it reachable.
+        """
+        ...
+
+
+@dataclass(frozen=True)
+class NetworkPlan:
+    """An application's networking on all of its providers.
+
+    `stale_components` must be replaced, because their instances would not resolve another component's name.
+    """
+
+    request: NetworkingRequest
+    providers: Mapping[str, ProviderNetworkPlan]
+    stale_components: Collection[str]
+    notes: tuple[str, ...]
+
+    def add_operations(self, operations: Sequence[Operation], kept: Sequence[KeptInstance]) -> tuple[Operation, ...]:
+        """Add the operations that open and close listeners, and those that release the providers being vacated."""
+        snapshot = self.request.snapshot
+        used = {each.provider_id for each in (*snapshot.actual, *snapshot.services)}
+        vacated = sorted((used & snapshot.active) - {*self.providers})
+        port_diffs = {id: GatewayPortsDiff(snapshot.served_ports(id)) for id in vacated}
+        port_diffs |= {id: self._add_admits(id, kept) for id in self.providers if id in snapshot.active}
+        releases = (release for id in vacated if (release := self._plan_release(id, operations)))
+        operations = add_gateway_listener_operations((*operations, *releases), port_diffs, snapshot.actual)
+        return assign_network_sizes(operations, kept)
+
+    def _add_admits(self, provider_id: str, kept: Sequence[KeptInstance]) -> GatewayPortsDiff:
+        """Return a provider's port diff with the kept instances that are not yet admitted."""
+        ports = self.providers[provider_id].ports
+        proxied = {port.component for port in ports.after}
+        local = (k.instance for k in kept if k.provider_id == provider_id and k.component in proxied)
+        return replace(ports, admits=tuple(name for name in local if name not in self.request.snapshot.admitted))
+
+    def _plan_release(self, provider_id: str, operations: Sequence[Operation]) -> Operation | None:
+        """Plan the removal of the application's network, unless an instance stays in it. Volumes are kept."""
+        removals = {op.instance: op.id for op in operations if op.kind == "remove" and op.provider_id == provider_id}
+        if any(i.provider_id == provider_id and i.name not in removals for i in self.request.snapshot.actual):
+            return None
+        return Operation(
+            id=f"release.{provider_id}",
+            kind="release",
+            provider_id=provider_id,
+            after=tuple(removals.values()),
+            reason="no instances left on this provider",
+        )
+
+
+class NetworkPlanner:
+    """Plans an application's networking, with the strategy for each provider's kind of networking."""
+
+    def __init__(self, providers: Providers, ports: HostPortAllocator) -> None:
+        self._strategies: dict[NetworkingKind, Networking] = {
+            "gateway": GatewayNetworking(providers, ports),
+            "direct": DirectNetworking(providers, ports),
+        }
+
+    async def plan(self, request: NetworkingRequest) -> NetworkPlan:
+        """Plan the networking on every provider that runs part of the application, and claim its host ports.
+
+        Raises:
+            PortTaken: A required host port is in use.
+            ProviderRefused: The application is split, and its components could not reach each other.
+        """
+        _require_tunnels(request)
+        plans = {
+            id: await self._strategies[request.get_capabilities(id).networking].plan(request, id)
+            for id in request.components_by_provider
+        }
+        stale: set[str] = set()
+        notes = [note for plan in plans.values() for note in plan.notes]
+        for id, plan in plans.items():
+            running = _list_running_specs(request.snapshot, id)
+            stale |= find_components_with_stale_addresses(running, plan.specs, request.revision.components)
+            if request.is_split:
+                local = request.components_by_provider[id]
+                unresolved, warnings = check_remote_names(request.revision, local, running, request.scope)
+                stale |= unresolved
+                notes += warnings
+        return NetworkPlan(request, plans, stale, tuple(dict.fromkeys(notes)))
+
+
+class _HostNetworking(ABC):
+    """Networking that publishes on the ports of the provider's host.
+
+    A provider can gain or lose its gateway, so both kinds plan the change from the listeners that exist.
+    """
+
+    def __init__(self, providers: Providers, ports: HostPortAllocator) -> None:
+        self._providers = providers
+        self._ports = ports
+
+    async def plan(self, request: NetworkingRequest, provider_id: str) -> ProviderNetworkPlan:
+        """Allocate host ports for the components placed here, and assign the service addresses."""
+        placed = request.placement.list_components(provider_id)
+        components = [
+            self._ports.policy.resolve_addresses(c) for c in request.revision.components if c.name in placed
+        ]
+        host_ports, port_notes = await self._allocate_host_ports(request, provider_id, components)
+        proxied = self._select_proxied(request, provider_id, components, host_ports)
+        ports, gateway_notes = await self._diff_ports(request, provider_id, proxied, host_ports)
+        served = {port.component: port.address_index for port in ports.after}
+        return ProviderNetworkPlan(
+            specs=tuple(spec for c in components for spec in request.build_specs(provider_id, c, host_ports, served)),
+            ports=ports,
+            notes=(
+                *port_notes,
+                *data_exposure_warnings(components, host_ports),
+                *gateway_notes,
+                *broken_route_notes(request.snapshot.routes, ports.before, ports.after),
+            ),
+        )
+
+    @abstractmethod
+    def _select_proxied(
+        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+    ) -> list[Component]:
+        """Return the components to put behind the provider's gateway."""
+
+    async def _allocate_host_ports(
+        self, request: NetworkingRequest, provider_id: str, components: Sequence[Component]
+    ) -> tuple[dict[str, int], list[str]]:
+        app, snapshot = request.revision.app, request.snapshot
+        if provider_id not in snapshot.active:
+            claims = await self._ports.list_claims(app)
+            return {key: port for (holder, key), (port, _) in claims.items() if holder == provider_id}, []
+        return await self._ports.allocate(
+            app,
+            components,
+            self._providers.get(provider_id),
+            snapshot.host_ports(provider_id),
+            request.dry_run,
+            snapshot.untouched_components(request.scope),
+        )
+
+    async def _diff_ports(
+        self,
+        request: NetworkingRequest,
+        provider_id: str,
+        proxied: Sequence[Component],
+        host_ports: Mapping[str, int],
+    ) -> tuple[GatewayPortsDiff, list[str]]:
+        """Return the gateway's ports before and after the change, and notes. Ports outside the scope are kept."""
+        before = request.snapshot.served_ports(provider_id)
+        lowest = request.get_capabilities(provider_id).lowest_port
+        foreign = await self._find_foreign_ports(request.snapshot, provider_id, proxied)
+        if request.is_split and provider_id in request.snapshot.active:
+            _require_all_served(request, provider_id, proxied, host_ports, foreign)
+        running = _list_running_specs(request.snapshot, provider_id)
+        resolved = {name: index for spec in running for name, index in spec.gateway_hosts.items()}
+        ports, notes = assign_gateway_ports(proxied, host_ports, before, lowest, foreign, resolved)
+        untouched = (port for port in before if not request.includes(port.component))
+        imported = frozenset({c.name for c in proxied} - request.components_by_provider[provider_id])
+        return GatewayPortsDiff(before, (*untouched, *ports), imported=imported), notes
+
+    async def _find_foreign_ports(
+        self, snapshot: AppStateSnapshot, provider_id: str, components: Sequence[Component]
+    ) -> set[HostPort]:
+        """Return the wanted ports that a foreign process has bound on all addresses of the provider's host."""
+        served = {(port.port, port.transport) for port in snapshot.served_ports(provider_id)}
+        wanted = {(port.port, port.transport) for component in components for port in component.ports} - served
+        if not wanted or provider_id not in snapshot.active:
+            return set()
+        host = require_host_ports(self._providers.get(provider_id))
+        return {host_port for host_port in wanted if not await host.is_host_port_free(*host_port, published=False)}
+
+
+class GatewayNetworking(_HostNetworking):
+    """Names resolve to the service addresses of the provider's gateway, which also binds the host ports."""
+
+    def _select_proxied(
+        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+    ) -> list[Component]:
+        if request.is_split:
+            served = {port.component for port in request.snapshot.served_ports(provider_id)}
+            local = request.components_by_provider[provider_id]
+            remote = (c for c in request.revision.components if c.name not in local)
+            return [*placed, *(c for c in remote if request.includes(c.name) or c.name not in served)]
+        if not request.rolling_back:
+            return list(placed)
+        # A rollback does not replace the instances that ran before the provider got its gateway.
+        return [
+            c
+            for c in placed
+            if _runs_proxied(request, provider_id, c, host_ports)
+            or not _runs_unchanged(request, provider_id, c, host_ports, {})
+        ]
+
+
+class DirectNetworking(_HostNetworking):
+    """The platform resolves names to instances, and the first replica of a component binds its host ports."""
+
+    def _select_proxied(
+        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+    ) -> list[Component]:
+        # A rollback does not replace the instances that ran before the provider lost its gateway.
+        return [c for c in placed if request.rolling_back and _runs_proxied(request, provider_id, c, host_ports)]
+
+
+def _require_tunnels(request: NetworkingRequest) -> None:
+    if not request.is_split:
+        return
+    # The capabilities of an unreachable provider are unknown, and the change does not touch it.
+    for provider_id in sorted(request.components_by_provider.keys() & request.snapshot.active):
+        capabilities = request.get_capabilities(provider_id)
+        if not (capabilities.gateway and capabilities.tunnels):
+            raise _split_error(request, provider_id, "it cannot exchange traffic with other providers")
+
+
+def _require_all_served(
+    request: NetworkingRequest,
+    provider_id: str,
+    proxied: Sequence[Component],
+    host_ports: Mapping[str, int],
+    foreign_ports: Collection[HostPort],
+) -> None:
+    """Refuse a component that would be reached directly, because that works only on its own provider."""
+    served = {port.component for port in request.snapshot.served_ports(provider_id)}
+    lowest = request.get_capabilities(provider_id).lowest_port
+    for component in (c for c in request.revision.components if c.kind != "job" and c.ports):
+        name = component.name
+        if any(c.name == name for c in proxied):
+            obstacle = find_gateway_obstacle(component, host_ports, lowest, foreign_ports)
+        else:
+            obstacle = "" if name in served else "it is reached directly and is not part of this change"
+        if obstacle:
+            raise _split_error(request, provider_id, f"its gateway cannot serve {name}: {obstacle}", name)
+
+
+def _split_error(request: NetworkingRequest, provider_id: str, reason: str, component: str = "") -> ProviderRefused:
+    app = request.revision.app
+    others = ", ".join(id for id in request.components_by_provider if id != provider_id)
+    partial = "" if request.scope is None else f" To deploy all components, run `iarnet deploy {app}`."
+    return ProviderRefused(
+        f"{app} cannot run on {provider_id} together with {others}, because {reason}.",
+        where=provider_id,
+        component=component,
+        hint=f"Remove the cause on {provider_id}, or place all components on one provider.{partial}",
+    )
+
+
+def _runs_proxied(
+    request: NetworkingRequest, provider_id: str, component: Component, host_ports: Mapping[str, int]
+) -> bool:
+    is_served = any(port.component == component.name for port in request.snapshot.served_ports(provider_id))
+    return is_served and _runs_unchanged(request, provider_id, component, host_ports, {component.name: 0})
+
+
+def _runs_unchanged(
+    request: NetworkingRequest,
+    provider_id: str,
+    component: Component,
+    host_ports: Mapping[str, int],
+    served: Mapping[str, int],
+) -> bool:
+    """Check whether each of the component's specs has a matching running instance, from any revision."""
+    running = (i for i in request.snapshot.actual if i.provider_id == provider_id and i.state == "running")
+    existing = {(i.component, i.replica, i.spec_hash) for i in running}
+    specs = request.build_specs(provider_id, component, host_ports, served)
+    return all((spec.component, spec.replica, spec.spec_hash) in existing for spec in specs)
+
+
+def _list_running_specs(snapshot: AppStateSnapshot, provider_id: str) -> list[InstanceSpec]:
+    names = {instance.name for instance in snapshot.actual if instance.provider_id == provider_id}
+    return [spec for spec in snapshot.specs if spec.name in names]
