@@ -32,6 +32,7 @@ from iarnet.models.reconciliation import (
     ReconcilePassInput,
     ReconcileRequest,
 )
+from iarnet.models.sharing import is_borrowed
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
@@ -181,8 +182,8 @@ class ReconcileActivities:
             abandoned=[name for name, app in apps.items() if await self._is_abandoned(app)],
             rows=rows,
             jobs={name for name in ended if await self._is_job(name)},
-            leases=leases,
-            ports={host_port: app for host_port, (app, _) in ports.items()},
+            leases=[lease for lease in leases if not is_borrowed(lease.app)],
+            ports={host_port: app for host_port, (app, _) in ports.items() if not is_borrowed(app)},
             services=services,
             endpoints=endpoints,
             active=[state.info.id for state in states if state.status == "active"],

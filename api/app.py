@@ -31,6 +31,7 @@ from api.routes import (
     events,
     exec,
     health,
+    leases,
     logs,
     metrics,
     network,
@@ -70,6 +71,7 @@ TAGS = [
     {"name": "providers", "description": "Providers that run instances"},
     {"name": "network", "description": "Membership, join tokens, revocation and access lists"},
     {"name": "peers", "description": "Other nodes, their health and the topology"},
+    {"name": "leases", "description": "Applications that other members run on this node"},
     {"name": "node", "description": "Node identity, health and metrics"},
     {"name": "compat", "description": "Unversioned compatibility API"},
 ]
@@ -103,6 +105,7 @@ ROUTERS = (
     *_GATEWAY_ROUTERS,
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     peers.router,
+    leases.router,
     codec.router,
     network.router,
     swagger_ui.router,

@@ -18,6 +18,7 @@ from iarnet.models.workflow_io import ReplayReport
 from iarnet.network.base import NetworkControl
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
+from iarnet.sharing.leases import LeaseService
 from iarnet.store.base import Store
 
 if TYPE_CHECKING:
@@ -33,6 +34,7 @@ class ApiContext:
         analyze: Analyzes a repository with the given application variables, without importing it.
         network: None in a process that serves only the API.
         membership: None in a process that runs no network (`iarnet api`).
+        leases: None in a process that runs no network.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -56,6 +58,7 @@ class ApiContext:
     analyze: Callable[[GitSource, Mapping[str, str]], Awaitable[Analysis]]
     network: NetworkControl | None = None
     membership: "Membership | None" = None
+    leases: LeaseService | None = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

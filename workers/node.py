@@ -27,6 +27,7 @@ from activities.gossip import GossipActivities
 from activities.input_claims import InputClaimActivities
 from activities.instance_recovery import RecoveryActivities
 from activities.instances import InstanceActivities
+from activities.leases import LeaseActivities
 from activities.node_selection import NodeSelectionActivities, multi_node_selector, standalone_node_selector
 from activities.planning import PlanningActivities
 from activities.prepare.host_ports import HostPortAllocator
@@ -80,6 +81,7 @@ from workers.wiring.gateways import NodeGateways, open_node_gateways
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
+from workers.wiring.sharing import NodeSharing
 
 if TYPE_CHECKING:
     from workers.wiring.network import NetworkService
@@ -116,6 +118,7 @@ class NodeAdapters:
     remote_gateways: RemoteGateways
     issuers: CertificateIssuers
     monitors: ProviderMonitorRegistry
+    sharing: NodeSharing
     peer_calls: NodePeerCalls
     peer_methods: PeerMethods
 
@@ -146,6 +149,7 @@ async def run_node(
         connected = await stack.enter_async_context(
             client.connect_temporal(settings, worker_identity, utc_now, interceptors)
         )
+        adapters.sharing.client = connected.client
         supervisor = _create_provider_supervisor(settings, adapters, connected.client, role)
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
@@ -180,7 +184,9 @@ async def _start_grpc_services(
         return None
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
-    return await stack.enter_async_context(network)
+    service = await stack.enter_async_context(network)
+    adapters.sharing.allows_remote_access = lambda: service.membership.allow_remote_access
+    return service
 
 
 def _create_network(
@@ -245,7 +251,9 @@ async def _start_workers(
         )
     if role == "node":
         stack.callback(asyncio.create_task(run_gossip_restart_loop(client, settings.node_name)).cancel)
-    return await _recover(settings, role, adapters.store, watch_activities, client, recovery)
+    watches = await _recover(settings, role, adapters.store, watch_activities, client, recovery)
+    await adapters.sharing.leases.recover()
+    return watches
 
 
 async def _recover(
@@ -319,7 +327,11 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     node_gateways = await stack.enter_async_context(
         open_node_gateways(settings, store, secrets, remote_gateways.list_gateways)
     )
-    monitors = ProviderMonitorRegistry(partial(_create_monitor, settings, store, owner, node_gateways, providers))
+    sharing = NodeSharing(settings, store, secrets, providers, owner, utc_now)
+    stack.push_async_callback(sharing.aclose)
+    monitors = ProviderMonitorRegistry(
+        partial(_create_monitor, settings, store, owner, node_gateways, providers, sharing)
+    )
     stack.push_async_callback(monitors.aclose)
     builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
@@ -334,6 +346,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         remote_gateways,
         issuers,
         monitors,
+        sharing,
         peer_calls,
         peer_methods,
     )
@@ -398,6 +411,7 @@ def _create_monitor(
     owner: str,
     node_gateways: NodeGateways,
     providers: ProviderRegistry,
+    sharing: NodeSharing,
     provider: Provider,
 ) -> ProviderMonitor:
     """Create a provider's monitor. The node's limits and the system reserve apply only to the local provider."""
@@ -405,7 +419,8 @@ def _create_monitor(
     if provider.info.origin == "internal":
         limits, reserve = settings.resource_limits.to_provider_limits(), settings.system_reserve.to_resources()
     limits = providers.get_limits(provider.info.id) or limits
-    return ProviderMonitor(provider, store, owner, utc_now, node_gateways.get(provider.info.id), limits, reserve)
+    gateway = node_gateways.get(provider.info.id)
+    return ProviderMonitor(provider, store, owner, utc_now, gateway, limits, reserve, sharing.leases.measure_usage)
 
 
 def _create_activities(
@@ -500,6 +515,7 @@ def _create_activities(
             recovery_activities.verify_instances,
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
+            LeaseActivities(adapters.sharing.leases).check_lease,
         ],
         watches=[watch_activities.follow_provider, gossip_activities.follow_peers],
         builds=[build_activities.build_image],
@@ -544,6 +560,7 @@ def _create_api_context(
         replay=partial(replay.replay_workflow, connected.client),
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
         network=network,
+        leases=adapters.sharing.leases if network else None,
         membership=network.membership if network else None,
         gateway=_create_composite_gateway(settings, adapters)
         if settings.gateway.enabled or not supervisor.can_own_providers

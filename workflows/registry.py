@@ -7,6 +7,7 @@ from workflows.deploy_app import DeployApp
 from workflows.gossip import Gossip
 from workflows.health_watch import HealthWatch
 from workflows.import_app import ImportApp
+from workflows.lease import Lease
 from workflows.plan_change import PlanChange
 from workflows.provider_watch import ProviderWatch
 from workflows.reconcile import Reconcile
@@ -26,4 +27,5 @@ WORKFLOWS = (
     CertificateWatch,
     Reconcile,
     Gossip,
+    Lease,
 )

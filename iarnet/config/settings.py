@@ -42,6 +42,7 @@ from iarnet.config.sections import (
     TlsSettings,
     parse_address,
 )
+from iarnet.config.sharing import SharingSettings
 from iarnet.config.sources import (
     CollectionKind,
     ConfigLayer,
@@ -103,6 +104,7 @@ class Settings(Value):
     grpc: GrpcSettings = GrpcSettings()
     discovery: DiscoverySettings = DiscoverySettings()
     network: NetworkSettings = NetworkSettings()
+    sharing: SharingSettings = SharingSettings()
     gossip: GossipSettings = GossipSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()

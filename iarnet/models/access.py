@@ -14,6 +14,8 @@ Action = Literal[
     "app.operate",
     "app.read",
     "docs.read",
+    "lease.manage",
+    "lease.read",
     "logs.read",
     "network.invite",
     "network.manage",
@@ -42,7 +44,7 @@ Action = Literal[
 """
 
 ResourceKind = Literal[
-    "app", "deployment", "domain", "endpoint", "node", "peer", "provider", "route", "run", "secret"
+    "app", "deployment", "domain", "endpoint", "lease", "node", "peer", "provider", "route", "run", "secret"
 ]
 
 

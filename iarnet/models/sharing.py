@@ -1,11 +1,13 @@
 """Sharing a provider with other members: scopes, and the leases that the owner grants."""
 
 import hashlib
+from dataclasses import dataclass
 from typing import Literal
 
 from pydantic import Field
 
 from iarnet.models.base import AppName, Timestamp, Value
+from iarnet.models.resources import Resources
 
 RESERVATION_S = 60.0
 """How long capacity or a network is held for an instance that does not exist yet."""
@@ -14,6 +16,20 @@ PeerLeaseState = Literal["reserved", "active", "released", "expired", "abandoned
 """`reserved` until the first instance exists, then `active`. The other states say why the lease ended."""
 
 _LEDGER_PREFIX = "lease."
+
+
+@dataclass(frozen=True)
+class SharingPolicy:
+    """The limits of `node` on each other member. The fields are those of the `sharing` and `docker` settings."""
+
+    node: str
+    resources: Resources
+    instances: int
+    applications: int
+    images: tuple[str, ...]
+    abandon_after_s: float
+    host_ports: range
+    network_pool: str
 
 
 class Scope(Value):
@@ -69,11 +85,25 @@ class PeerLease(Value):
         return f"{_LEDGER_PREFIX}{self.id}"
 
 
+class PeerLeaseStatus(PeerLease):
+    """A lease and what it holds.
+
+    Attributes:
+        volumes: Their keys, or null if the provider is unavailable.
+        expires_at: When an open lease ends unless its controller makes contact.
+    """
+
+    instances: tuple[str, ...]
+    resources: Resources
+    volumes: tuple[str, ...] | None
+    expires_at: Timestamp | None
+
+
 class LeaseInput(Value):
-    """Input of the `Lease` workflow."""
+    """Input of the `Lease` workflow. `node` is the owner."""
 
     lease_id: str
-    provider_id: str
+    node: str
 
 
 def is_borrowed(ledger_app: str) -> bool:

@@ -6,7 +6,7 @@ The monitor is a background task rather than a workflow, so only actual changes 
 import asyncio
 import time
 from collections import deque
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
 
 import structlog
@@ -39,7 +39,8 @@ class ProviderMonitor:
     """Observes one provider, records its state and publishes its events in numbered batches.
 
     Failed instances are suspended in `gateway`. `limits` and `system_reserve` reduce the provider's resources to the
-    share available to applications.
+    share available to applications. `measure_borrowed` returns what other members' instances use on a provider; like
+    this node's own, they count by their leases.
     """
 
     def __init__(
@@ -51,6 +52,7 @@ class ProviderMonitor:
         gateway: Gateway,
         limits: ProviderLimits = ProviderLimits(),
         system_reserve: Resources = Resources(),
+        measure_borrowed: Callable[[str], Awaitable[Resources]] | None = None,
     ) -> None:
         self.provider = provider
         self._store = store
@@ -58,6 +60,7 @@ class ProviderMonitor:
         self._clock = clock
         self._limits = limits
         self._system_reserve = system_reserve
+        self._measure_borrowed = measure_borrowed
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
@@ -226,6 +229,8 @@ class ProviderMonitor:
         self._managed_usage = Resources(
             cpu_millis=sum(u.cpu_millis for u in usage), memory_bytes=sum(u.memory_bytes for u in usage)
         )
+        if self._measure_borrowed:
+            self._managed_usage += await self._measure_borrowed(self.provider.info.id)
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)
         self._measure_at = time.monotonic() + _MEASURE_INTERVAL_PER_INSTANCE_S * len(usage)
 

@@ -7,7 +7,7 @@ The contract tests in `tests/contract/` run against every implementation.
 """
 
 from collections.abc import AsyncIterator, Sequence
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.edge import DependencyCondition
@@ -288,6 +288,27 @@ class PortInspection(Protocol):
 
 class ContainerProvider(Provider, ImageStore, HostPorts, AppNetworks, Exec, PortInspection, Protocol):
     """A provider that implements every optional protocol, as a container engine does."""
+
+
+class ProviderPartition(ContainerProvider, Protocol):
+    """A provider for the objects of another member, which have an owner label of their own."""
+
+    async def get_newest_epoch(self, app: str) -> int:
+        """Return the epoch with which this node can remove an application's objects."""
+
+    async def remove_images(self) -> None:
+        """Remove the member's images, except those that an instance uses."""
+
+
+@runtime_checkable
+class Shareable(Protocol):
+    """A provider that can run the instances of other members."""
+
+    def create_partition(self, owner: str, secrets: SecretReader, shared_images: Sequence[str]) -> ProviderPartition:
+        """Return a provider on the same platform that sees and changes only the objects and images of `owner`.
+
+        `shared_images` has patterns of this provider's own images that it may use too.
+        """
 
 
 class Providers(Protocol):

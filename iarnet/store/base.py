@@ -21,6 +21,7 @@ from iarnet.models.peer_feed import DiscoveredProvider, PeerChangeBatch, PeerTab
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.sharing import PeerLease, Scope
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.models.volume import VolumeRecord
@@ -405,6 +406,25 @@ class ResourceLedger(Protocol):
         ...
 
 
+class PeerLeaseRepository(Protocol):
+    """The leases that this node has granted to other members. Their resources are in the `ResourceLedger`."""
+
+    async def save(self, lease: PeerLease) -> None:
+        """Insert or replace a lease."""
+
+    async def renew(self, scope: Scope, time: datetime) -> None:
+        """Set `renewed_at` of all leases in a scope."""
+
+    async def delete(self, lease_id: str) -> None:
+        """Delete a lease if it exists."""
+
+    async def find(self, lease_id: str) -> PeerLease | None:
+        """Return a lease, or None."""
+
+    async def list(self, origin_id: str | None = None, provider_id: str | None = None) -> list[PeerLease]:
+        """Return the leases, ordered by ID."""
+
+
 class TrafficRepository(Protocol):
     """Storage of services, endpoints and routes. Every write increments the traffic version."""
 
@@ -585,6 +605,10 @@ class Store(Protocol):
     @property
     def ledger(self) -> ResourceLedger:
         """Resource leases and host port claims."""
+
+    @property
+    def peer_leases(self) -> PeerLeaseRepository:
+        """Leases granted to other members."""
 
     @property
     def traffic(self) -> TrafficRepository:

@@ -10,6 +10,7 @@ from iarnet.store.input_claims import SqlInputClaimRepository
 from iarnet.store.installation import SqlInstallationRepository
 from iarnet.store.instances import SqlInstanceRepository
 from iarnet.store.ledger import SqlResourceLedger
+from iarnet.store.peer_leases import SqlPeerLeaseRepository
 from iarnet.store.peers import SqlPeerRepository
 from iarnet.store.providers import SqlProviderRepository
 from iarnet.store.revisions import SqlRevisionRepository
@@ -32,6 +33,7 @@ class SqlStore:
         self.providers = SqlProviderRepository(database, clock)
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
+        self.peer_leases = SqlPeerLeaseRepository(database)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)
         self.input_claims = SqlInputClaimRepository(database)

@@ -23,6 +23,7 @@ from iarnet.models.network import AdvertisedProvider, Peer
 from iarnet.models.peer_feed import PeerChange
 from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderRegistration, ProviderState
+from iarnet.models.sharing import PeerLease
 from iarnet.models.source import GitSource, SourceSnapshot
 from iarnet.models.traffic import Endpoint, Route, Service
 from iarnet.models.workflow_io import ChangeRequest
@@ -186,6 +187,16 @@ leases = Table(
     Column("state", Text, nullable=False),
     Column("epoch", BigInteger, nullable=False),
     Column("expires_at", UtcDateTime),
+)
+
+peer_leases = Table(
+    "peer_leases",
+    metadata,
+    Column("id", Text, primary_key=True),
+    Column("origin_id", Text, nullable=False),
+    Column("provider_id", Text, nullable=False),
+    Column("lease", JsonDocument(PeerLease), nullable=False),
+    Column("renewed_at", UtcDateTime, nullable=False),
 )
 
 ports = Table(

@@ -21,8 +21,8 @@ from tests.conftest import skip_missing
 IMAGE = "busybox:stable"
 # More concurrent removals make the engine slower.
 _CONCURRENCY = 4
-# A node appends a random suffix to its owner name.
-_OWNERS = re.compile(r"\b(t(?:est-)?[0-9a-f]{8})(?:-[0-9a-f]{6})?$")
+# A node appends a random suffix to its owner name, and another one for each borrower.
+_OWNERS = re.compile(r"\b(t(?:est-)?[0-9a-f]{8})(?:-[0-9a-f]{6})?(?:\.[0-9a-f]{16})?$")
 _LOCKS = Path(tempfile.gettempdir()) / f"iarnet-tests-{os.getuid()}"
 
 

@@ -16,7 +16,9 @@ from typing import Any
 import docker
 from temporalio.client import Client, WorkflowFailureError
 
+from activities.leases import notify_lease_workflow
 from activities.options import SHARED_TASK_QUEUE
+from iarnet.models.sharing import PeerLease, Scope
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
 from tests.contract.docker_engine import engine_url
@@ -149,6 +151,7 @@ async def record(recorder: Recorder) -> None:
     await run("ProviderWatch-failed", "ProviderWatch", "provider.nowhere", nowhere)
     await record_reconcile(recorder)
     await record_gossip(recorder)
+    await record_lease(recorder)
     await record_batches(recorder)
 
 
@@ -177,6 +180,33 @@ async def record_gossip(recorder: Recorder) -> None:
     await store.aclose()
     await recorder.save_run("Gossip-good", gossip.id)
     await recorder.run("Gossip-failed", "Gossip", "gossip.other", {"node": name})
+
+
+async def record_lease(recorder: Recorder) -> None:
+    """Write a lease to the node's store, as a member's call would, and evict it while its workflow sleeps."""
+    now, node = datetime.now(UTC), recorder.running.name
+    lease = PeerLease(
+        id="orchard-0",
+        scope=Scope(origin_id="rack-2", provider_id="local-docker"),
+        app="orchard",
+        origin_name="rack-2",
+        controller_id="rack-2",
+        state="active",
+        created_at=now,
+        renewed_at=now,
+    )
+    store = await open_store(f"sqlite:///{recorder.running.data / 'iarnet.db'}", partial(datetime.now, UTC))
+    await store.peer_leases.save(lease)
+    await store.aclose()
+    await notify_lease_workflow(recorder.client, node, lease)
+    handle = recorder.client.get_workflow_handle(lease.workflow_id)
+    async for event in handle.fetch_history_events(wait_new_event=True):
+        if event.HasField("timer_started_event_attributes"):
+            break
+    await asyncio.to_thread(recorder.running.ok, "leases", "evict", lease.id, "--yes")
+    await handle.result()
+    await recorder.save_run("Lease-good", handle.id)
+    await recorder.run("Lease-failed", "Lease", "lease.other", {"lease_id": lease.id, "node": node})
 
 
 async def main() -> None:

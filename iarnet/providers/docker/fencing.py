@@ -16,10 +16,7 @@ class EpochFence:
 
     async def admit(self, app: str, epoch: int) -> None:
         """Record the epoch as the application's newest. Raises `StaleEpoch` if a newer one was seen."""
-        newest = self._newest.get(app)
-        if newest is None:
-            # A concurrent call may have recorded an epoch while the labels were read.
-            newest = max(await self._newest_in_labels(app), self._newest.get(app, 0))
+        newest = await self.get_newest(app)
         if epoch < newest:
             raise StaleEpoch(
                 f"Epoch {epoch} of {app} was superseded by a newer change (epoch {newest}).",
@@ -27,6 +24,13 @@ class EpochFence:
                 hint=f"Follow the newer change with `iarnet status {app}`.",
             )
         self._newest[app] = epoch
+
+    async def get_newest(self, app: str) -> int:
+        """Return the application's newest epoch, or 0."""
+        if app in self._newest:
+            return self._newest[app]
+        # A concurrent call may record an epoch while the labels are read.
+        return max(await self._newest_in_labels(app), self._newest.get(app, 0))
 
     def reset(self, app: str, epoch: int) -> None:
         """Drop the epoch of a removed application, unless a newer change has been seen.

@@ -121,6 +121,8 @@ class DockerProvider:
         self._gateway_image = gateway_image
         self._allowlist = allowlist
         self._clock = clock
+        self._network_pool = network_pool
+        self._route_image = route_image
         self._engine = DockerEngineClient(connection, threads=concurrency * _THREADS_PER_START)
         # A separate thread pool for long waits (stops, pulls, stats), so that they don't delay other calls.
         self._slow_engine = DockerEngineClient(connection, threads=_SLOW_THREADS)

@@ -1,0 +1,35 @@
+"""Settings for running other members' applications on this node's providers."""
+
+from pydantic import Field
+
+from iarnet.models.base import Value
+from iarnet.models.quantity import Millis, SizeBytes
+from iarnet.models.resources import GIB, Resources
+
+
+class SharingSettings(Value):
+    """Limits on each other member that uses this node."""
+
+    cpu_millis: Millis = Field(
+        default=4000, alias="cpu", description="CPU cores that each peer may reserve on this node's providers"
+    )
+    memory_bytes: SizeBytes = Field(default=4 * GIB, alias="memory", description="memory that each peer may reserve")
+    gpu_millis: Millis = Field(default=0, alias="gpu", description="GPU devices that each peer may reserve")
+    storage_bytes: SizeBytes = Field(
+        default=20 * GIB, alias="storage", description="disk space that each peer may reserve; writes are not limited"
+    )
+    instances: int = Field(default=32, ge=0, description="instances that each peer may have")
+    applications: int = Field(default=8, ge=0, description="applications that each peer may run")
+    images: tuple[str, ...] = Field(
+        default=(), description="this node's images that peers may use, as names or patterns such as `postgres:*`"
+    )
+    abandon_after_s: float = Field(
+        default=86400.0,
+        ge=1,
+        le=3650 * 86400,
+        description="seconds without contact from a peer after which its instances are removed; volumes are kept",
+    )
+
+    def to_resources(self) -> Resources:
+        """Return the most that one peer may reserve."""
+        return Resources(**{name: getattr(self, name) for name in Resources.model_fields})

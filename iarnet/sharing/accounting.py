@@ -1,0 +1,180 @@
+"""The capacity and host ports of other members' applications, in the same ledger as this node's own."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from datetime import timedelta
+from ipaddress import ip_address, ip_network
+
+from iarnet.errors import InsufficientCapacity, NotFound, PortTaken, ProviderRefused, ProviderUnavailable
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.lease import HostPort, Lease
+from iarnet.models.provider import ProviderState
+from iarnet.models.quantity import format_milli_units, format_size
+from iarnet.models.resources import Resources
+from iarnet.models.sharing import RESERVATION_S, PeerLease, Scope, SharingPolicy
+from iarnet.placement.capacity import allocatable_resources, enforced_resources
+from iarnet.store.base import Clock, Store
+
+_MAX_HOST_PORTS = 64
+
+
+class PeerAccounting:
+    """Reserves resources for borrowers, within the limit per peer and the provider's free capacity."""
+
+    def __init__(self, store: Store, policy: SharingPolicy, clock: Clock) -> None:
+        self._store = store
+        self._policy = policy
+        self._clock = clock
+        # All calls of a peer arrive at this process. The ledger's transaction orders them with local deployments.
+        self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+
+    async def reserve(self, lease: PeerLease, spec: InstanceSpec) -> None:
+        """Hold an instance's resources for 60 s, unless they are held already. Raises `InsufficientCapacity`."""
+        provider_id = lease.scope.provider_id
+        entry = Lease(
+            id=_entry_id(lease, spec.name),
+            provider_id=provider_id,
+            app=lease.ledger_app,
+            component=spec.component,
+            instance=spec.name,
+            resources=spec.resources,
+            state="reserved",
+            epoch=spec.epoch,
+            expires_at=self._clock() + timedelta(seconds=RESERVATION_S),
+        )
+        state = await self._get_state(provider_id)
+        async with self._locks[lease.scope.origin_id]:
+            held = await self._list_origin_entries(lease.scope.origin_id)
+            if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
+                self._require_peer_limits(lease, entry, [each for each in held if each.id != entry.id])
+            cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
+            await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
+
+    async def activate(self, lease: PeerLease, name: str) -> bool:
+        """Hold an instance's resources until it is removed. Return False if its reservation has been given away."""
+        try:
+            await self._store.ledger.activate(_entry_id(lease, name))
+        except NotFound:
+            return False
+        return True
+
+    async def release(self, lease: PeerLease, names: Collection[str]) -> None:
+        """Release the resources and host ports of instances."""
+        await self._store.ledger.release([_entry_id(lease, name) for name in names])
+        for name in names:
+            await self.claim_host_ports(lease, name, ())
+
+    async def release_all(self, lease: PeerLease) -> None:
+        """Release everything that a lease holds."""
+        await self._store.ledger.release([entry.id for entry in await self.list_entries(lease)])
+        await self._store.ledger.release_ports(lease.ledger_app)
+
+    async def list_entries(self, lease: PeerLease) -> list[Lease]:
+        """Return the ledger's entries for a lease, one per instance."""
+        return await self._store.ledger.list_leases(app=lease.ledger_app)
+
+    async def measure_share(self, scope: Scope) -> Resources:
+        """Return the most that the scope's instances may reserve now, including what they hold."""
+        state = await self._get_state(scope.provider_id)
+        held = await self._list_origin_entries(scope.origin_id)
+        here = sum_resources(each for each in held if each.provider_id == scope.provider_id)
+        allowed = self._policy.resources.minus(sum_resources(held).minus(here))
+        free = allocatable_resources(state).minus(state.reserved.minus(here))
+        if "cpu_millis" not in enforced_resources(state):
+            free = free.model_copy(update={"cpu_millis": state.capacity.total.cpu_millis})
+        return allowed.minus(allowed.minus(free))
+
+    def require_publishable(self, port: int, address: str | None = None) -> None:
+        """Raise `ProviderRefused` unless borrowers may publish on a host port and, if given, a host address."""
+        ports = self._policy.host_ports
+        if port not in ports:
+            raise ProviderRefused(
+                f"Node {self._policy.node} lets peers publish only the ports {ports[0]}-{ports[-1]}, not {port}.",
+                where="host_port",
+                hint="Let IARNet choose the port with `--set COMPONENT.publish=auto`.",
+            )
+        if address and ip_address(address) in ip_network(self._policy.network_pool):
+            raise ProviderRefused(
+                f"{address} belongs to the application networks of node {self._policy.node}.",
+                where="host_ip",
+                hint="Publish the port without an address.",
+            )
+
+    async def claim_host_ports(self, lease: PeerLease, holder: str, ports: Collection[HostPort]) -> None:
+        """Replace the host ports of `holder`, which is an instance or another part of the lease's application.
+
+        Raises:
+            ProviderRefused: A port is outside the owner's range, or there are too many.
+            PortTaken: Another application has claimed a port.
+        """
+        ledger, provider_id, app = self._store.ledger, lease.scope.provider_id, lease.ledger_app
+        wanted = {f"{holder}/{port}/{transport}": (port, transport) for port, transport in ports}
+        for port, _ in ports:
+            self.require_publishable(port)
+        async with self._locks[lease.scope.origin_id]:
+            held = {key for _, key in await ledger.list_app_ports(app)}
+            kept = {key for key in held if not key.startswith(f"{holder}/")} | wanted.keys()
+            if len(kept) > _MAX_HOST_PORTS:
+                message = (
+                    f"Node {self._policy.node} allows a peer's application at most {_MAX_HOST_PORTS} host ports."
+                )
+                raise ProviderRefused(message, where="ports", hint="Publish fewer ports.")
+            for key in sorted(wanted.keys() - held):
+                if not await ledger.claim_port(provider_id, app, key, wanted[key], held):
+                    raise PortTaken(
+                        f"Host port {wanted[key][0]} is in use on node {self._policy.node}.",
+                        where=provider_id,
+                        hint="Let IARNet choose the port with `--set COMPONENT.publish=auto`.",
+                    )
+            if held - kept:
+                await ledger.release_ports(app, {(provider_id, key) for key in kept})
+
+    async def is_host_port_available(self, scope: Scope, port: HostPort) -> bool:
+        """Return whether a port is in the owner's range and not claimed by anyone but the scope."""
+        if port[0] not in self._policy.host_ports:
+            return False
+        claim = (await self._store.ledger.list_ports(scope.provider_id)).get(port)
+        leases = await self._store.peer_leases.list(scope.origin_id) if claim else ()
+        return claim is None or any(lease.ledger_app == claim[0] for lease in leases)
+
+    async def _get_state(self, provider_id: str) -> ProviderState:
+        for state in await self._store.providers.list_states():
+            if state.info.id == provider_id:
+                return state
+        message = f"Node {self._policy.node} has not measured provider {provider_id} yet."
+        raise ProviderUnavailable(message, where=provider_id, hint="Try again in a few seconds.")
+
+    async def _list_origin_entries(self, origin_id: str) -> list[Lease]:
+        leases = await self._store.peer_leases.list(origin_id)
+        return [entry for lease in leases for entry in await self.list_entries(lease)]
+
+    def _require_peer_limits(self, lease: PeerLease, entry: Lease, others: list[Lease]) -> None:
+        policy, used = self._policy, sum_resources(others)
+        if len(others) >= policy.instances:
+            raise self._limit_error(
+                entry, "instances", f"{lease.origin_name} has {len(others)} of {policy.instances}"
+            )
+        for key, limit in policy.resources:
+            if (needed := getattr(entry.resources, key)) and needed > limit - getattr(used, key):
+                format_amount = format_milli_units if key.endswith("millis") else format_size
+                requested, held, total = map(format_amount, (needed, getattr(used, key), limit))
+                detail = f"{requested} requested, and {lease.origin_name} holds {held} of {total}"
+                raise self._limit_error(entry, key.partition("_")[0], detail)
+
+    def _limit_error(self, entry: Lease, name: str, detail: str) -> InsufficientCapacity:
+        return InsufficientCapacity(
+            f"{entry.component} exceeds the limit of node {self._policy.node} on {name} per peer: {detail}.",
+            where=f"sharing.{name}",
+            component=entry.component,
+            hint=f"Request less, or ask the operator of {self._policy.node} to raise sharing.{name}.",
+        )
+
+
+def sum_resources(entries: Iterable[Lease]) -> Resources:
+    """Return the total of the ledger's entries."""
+    return sum((entry.resources for entry in entries), Resources())
+
+
+def _entry_id(lease: PeerLease, name: str) -> str:
+    return f"{lease.ledger_app}/{name}"

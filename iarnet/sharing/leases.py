@@ -1,0 +1,361 @@
+"""The life cycle of the leases that this node grants to other members (decision 0106).
+
+A lease is stored, and its workflow started, before anything is created for it. The workflow calls `check`, which is
+the only code that cleans up, so an interrupted cleanup is always resumed.
+"""
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from datetime import datetime, timedelta
+from weakref import WeakValueDictionary
+
+from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound, ProviderRefused, StoreUnavailable
+from iarnet.models.access import SYSTEM_ACTOR
+from iarnet.models.app import AppEvent
+from iarnet.models.network import Member
+from iarnet.models.resources import Resources
+from iarnet.models.sharing import (
+    RESERVATION_S,
+    PeerLease,
+    PeerLeaseState,
+    PeerLeaseStatus,
+    Scope,
+    SharingPolicy,
+)
+from iarnet.secrets.base import SecretStore
+from iarnet.sharing.accounting import PeerAccounting, sum_resources
+from iarnet.sharing.partitions import Partition, Partitions
+from iarnet.sharing.secrets import lease_secret_prefix
+from iarnet.store.base import Clock, Store
+
+LeaseHook = Callable[[PeerLease], Awaitable[None]]
+
+_MAX_RENEWAL_INTERVAL_S = 60.0
+_RESTART_GRACE_S = 300.0
+_BUSY_RETRY = timedelta(seconds=1)
+_EVICTION_WAIT_S = 25.0
+_VOLUME_LISTING_TIMEOUT_S = 5.0
+
+
+class LeaseService:
+    """Grants, renews and ends leases.
+
+    Args:
+        notify: Makes a lease's workflow call `check` soon, and starts the workflow if necessary.
+
+    Attributes:
+        cleanup_hooks: Idempotent functions that remove what else was created for a lease, such as listeners. They run
+            before its instances are removed, and again if the cleanup is repeated.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        secrets: SecretStore,
+        partitions: Partitions,
+        policy: SharingPolicy,
+        clock: Clock,
+        notify: LeaseHook,
+    ) -> None:
+        self.policy = policy
+        self.partitions = partitions
+        self.accounting = PeerAccounting(store, policy, clock)
+        self.cleanup_hooks: list[LeaseHook] = []
+        self._store = store
+        self._secrets = secrets
+        self._clock = clock
+        self._notify = notify
+        self._started_at = clock()
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+        self._operations: Counter[str] = Counter()
+        self._watched: set[str] = set()
+        self._contacts: dict[Scope, datetime] = {}
+        self._stored_contacts: dict[Scope, datetime] = {}
+        self._cleaned_up = asyncio.Condition()
+
+    async def renew(self, scope: Scope) -> None:
+        """Note contact from a scope's controller. It is stored at most once a minute, and no workflow is involved."""
+        now = self._contacts[scope] = self._clock()
+        interval = timedelta(seconds=min(_MAX_RENEWAL_INTERVAL_S, self.policy.abandon_after_s / 10))
+        if scope not in self._stored_contacts or abs(now - self._stored_contacts[scope]) >= interval:
+            self._stored_contacts[scope] = now
+            with suppress(StoreUnavailable):  # the next renewal is stored instead
+                await self._store.peer_leases.renew(scope, now)
+
+    @asynccontextmanager
+    async def hold(self, scope: Scope, controller: Member, app: str) -> AsyncIterator[PeerLease]:
+        """Open an application's lease if necessary, and delay its cleanup until the block has ended.
+
+        Raises:
+            ProviderRefused: The application was evicted.
+            InsufficientCapacity: The peer runs too many applications.
+        """
+        id = scope.derive_lease_id(app)
+        # Checked before the lock as well, which is held for as long as the instances take to stop.
+        self._require_not_evicted(await self._store.peer_leases.find(id))
+        async with self._lock(id):
+            lease = await self._store.peer_leases.find(id)
+            self._require_not_evicted(lease)
+            if lease is None or not lease.is_open:
+                lease = await self._open(scope, controller, app)
+            if id not in self._watched:
+                await self._notify(lease)
+                self._watched.add(id)
+            self._operations[id] += 1
+        try:
+            yield lease
+        finally:
+            self._operations -= Counter([id])
+
+    async def activate(self, lease_id: str, epoch: int) -> None:
+        """Record that an instance of a lease exists."""
+        async with self._lock(lease_id):
+            lease = await self._store.peer_leases.find(lease_id)
+            if lease and lease.is_open and (lease.state == "reserved" or lease.epoch < epoch):
+                await self._save(lease, state="active", epoch=max(epoch, lease.epoch))
+
+    async def release_if_unused(self, lease_id: str) -> None:
+        """End a lease whose controller has removed its network, unless it still has instances."""
+        async with self._lock(lease_id):
+            lease = await self._store.peer_leases.find(lease_id)
+            if lease is None or self._operations[lease_id]:
+                return
+            if lease.is_open:
+                partition = self.partitions.get(lease.scope)
+                if await partition.provider.list_instances(partition.owner, lease.app):
+                    return
+                await self._end(lease, "released", "was removed by its controller")
+        await self._notify(lease)
+
+    async def list_scope(self, scope: Scope) -> list[PeerLease]:
+        """Return the leases in a scope, open or not."""
+        return await self._store.peer_leases.list(scope.origin_id, scope.provider_id)
+
+    async def check(self, lease_id: str) -> datetime | None:
+        """End a lease that is overdue, and clean up one that has ended. Idempotent.
+
+        Returns:
+            When to check again, or None if nothing is left to do.
+
+        Raises:
+            IarnetError: The provider or the store is unavailable.
+        """
+        async with self._lock(lease_id):
+            lease = await self._store.peer_leases.find(lease_id)
+            if lease is None:
+                return None
+            if self._operations[lease_id]:
+                return self._clock() + _BUSY_RETRY
+            if await self._is_provider_removed(lease):
+                await self._forget(lease)
+                return None
+            partition = self.partitions.get(lease.scope)
+            if lease.is_open:
+                lease = await self._settle(lease, partition)
+                if self._clock() < (deadline := self._get_deadline(lease)):
+                    return deadline
+                silence = f"had no contact from its controller since {self._get_contact(lease):%Y-%m-%d %H:%M:%S} UTC"
+                lease = await self._end(lease, "abandoned" if lease.state == "active" else "expired", silence)
+            await self._clean_up(lease, partition)
+            return None
+
+    async def recover(self) -> None:
+        """Have each lease checked, because the previous process may have died in the middle of an operation."""
+        for lease in await self._list_own():
+            if not lease.is_cleaned_up:
+                await self._notify(lease)
+
+    async def measure_usage(self, provider_id: str) -> Resources:
+        """Measure the CPU and memory that borrowers use on a provider."""
+        total = Resources()
+        for scope in {x.scope for x in await self._store.peer_leases.list(provider_id=provider_id) if x.is_open}:
+            partition = self.partitions.get(scope)
+            await partition.sample_usage()
+            total += partition.usage
+        return total
+
+    async def list_statuses(self) -> list[PeerLeaseStatus]:
+        """Describe the leases on this node's providers."""
+        return list(await asyncio.gather(*map(self._describe, await self._list_own())))
+
+    async def evict(self, lease_id: str, actor: str) -> PeerLeaseStatus:
+        """End a lease and refuse its application from now on. Wait up to 25 s for the cleanup. Raises `NotFound`."""
+        await self._require(lease_id)
+        async with self._lock(lease_id):
+            lease = await self._require(lease_id)
+            if lease.state != "evicted":
+                lease = await self._end(lease, "evicted", "was evicted", actor)
+        await self._notify(lease)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_EVICTION_WAIT_S), self._cleaned_up:
+                while not (lease := await self._require(lease_id)).is_cleaned_up:
+                    await self._cleaned_up.wait()
+        return await self._describe(lease)
+
+    async def readmit(self, lease_id: str, actor: str) -> None:
+        """Let an evicted application return to its volumes. Raises `NotFound` or `Conflict`."""
+        async with self._lock(lease_id):
+            lease = self._require_cleaned_up(await self._require(lease_id))
+            if lease.state != "evicted":
+                raise Conflict(f"Lease {lease_id} was not evicted.", where=lease_id, hint="See `iarnet leases ls`.")
+            await self._save(lease, state="released")
+            await self._add_event(lease, "readmitted", "may be deployed again", actor)
+        await self._notify(lease)
+
+    async def delete_volumes(self, lease_id: str, actor: str) -> None:
+        """Delete the volumes of an ended lease. An eviction stays in force. Raises `NotFound` or `Conflict`."""
+        async with self._lock(lease_id):
+            lease = self._require_cleaned_up(await self._require(lease_id))
+            partition = self.partitions.get(lease.scope)
+            volumes = await partition.list_objects(lease.app, "volume")
+            for volume in volumes:
+                await partition.remove_object(volume)
+            if volumes:
+                await self._add_event(lease, "volumes_deleted", f"had {len(volumes)} volumes deleted", actor)
+            if lease.state != "evicted":
+                await self._forget(lease)
+
+    async def _open(self, scope: Scope, controller: Member, app: str) -> PeerLease:
+        async with self._lock(f"origin {scope.origin_id}"):
+            count = sum(each.is_open for each in await self._store.peer_leases.list(scope.origin_id))
+            if count >= self.policy.applications:
+                raise InsufficientCapacity(
+                    f"{app} exceeds the limit of node {self.policy.node} on applications per peer: "
+                    f"{controller.name} has {count} of {self.policy.applications}.",
+                    where="sharing.applications",
+                    hint=f"Stop one, or ask the operator of {self.policy.node} to raise sharing.applications.",
+                )
+            now = self._clock()
+            lease = PeerLease(
+                id=scope.derive_lease_id(app),
+                scope=scope,
+                app=app,
+                origin_name=controller.name,
+                controller_id=controller.id,
+                created_at=now,
+                renewed_at=now,
+            )
+            self._watched.discard(lease.id)
+            await self._store.peer_leases.save(lease)
+        await self._add_event(lease, "granted", "was granted a lease")
+        return lease
+
+    async def _settle(self, lease: PeerLease, partition: Partition) -> PeerLease:
+        """Make the ledger agree with the provider, which it may not after a crash or a removal by hand."""
+        instances = await partition.provider.list_instances(partition.owner, lease.app)
+        entries = {entry.instance: entry for entry in await self.accounting.list_entries(lease)}
+        for instance in instances:
+            entry = entries.pop(instance.name, None)
+            if not (entry and entry.state == "active") and not await self.accounting.activate(lease, instance.name):
+                # Its capacity was given away. The controller never learned of the instance, and deploys it again.
+                await partition.remove_instance(lease.app, instance.name)
+        await self.accounting.release(lease, entries)
+        if instances and lease.state == "reserved":
+            return await self._save(lease, state="active", epoch=max(each.epoch for each in instances))
+        return lease
+
+    def _get_contact(self, lease: PeerLease) -> datetime:
+        return max(lease.renewed_at, self._contacts.get(lease.scope, lease.renewed_at))
+
+    def _get_deadline(self, lease: PeerLease) -> datetime:
+        """Return when an open lease ends. After a restart of this node, the controller gets time to reconnect."""
+        limit_s = self.policy.abandon_after_s
+        if lease.state == "reserved":
+            limit_s = min(limit_s, RESERVATION_S)
+        grace = timedelta(seconds=min(limit_s, _RESTART_GRACE_S))
+        return max(self._get_contact(lease) + timedelta(seconds=limit_s), self._started_at + grace)
+
+    async def _end(self, lease: PeerLease, state: PeerLeaseState, what: str, actor: str = SYSTEM_ACTOR) -> PeerLease:
+        lease = await self._save(lease, state=state)
+        await self._add_event(lease, state, what, actor)
+        return lease
+
+    async def _clean_up(self, lease: PeerLease, partition: Partition) -> None:
+        if not lease.is_cleaned_up:
+            for hook in self.cleanup_hooks:
+                await hook(lease)
+            await partition.remove_app(lease.app)
+            await self.accounting.release_all(lease)
+            await self._secrets.delete(lease_secret_prefix(lease.id))
+            others = await self.list_scope(lease.scope)
+            if lease.state != "released" and not any(each.is_open for each in others):
+                await partition.provider.remove_images()
+            lease = await self._save(lease, is_cleaned_up=True)
+            async with self._cleaned_up:
+                self._cleaned_up.notify_all()
+        if lease.state != "evicted" and not await partition.list_objects(lease.app, "volume"):
+            await self._forget(lease)
+
+    async def _forget(self, lease: PeerLease) -> None:
+        await self.accounting.release_all(lease)
+        await self._secrets.delete(lease_secret_prefix(lease.id))
+        await self._store.peer_leases.delete(lease.id)
+        self._watched.discard(lease.id)
+
+    async def _is_provider_removed(self, lease: PeerLease) -> bool:
+        return all(s.info.id != lease.scope.provider_id for s in await self._store.providers.list_states())
+
+    async def _list_own(self) -> list[PeerLease]:
+        """Return the leases, except those of other nodes that share the store."""
+        states = await self._store.providers.list_states()
+        foreign = {state.info.id for state in states if state.info.home != self.policy.node}
+        return [lease for lease in await self._store.peer_leases.list() if lease.scope.provider_id not in foreign]
+
+    async def _describe(self, lease: PeerLease) -> PeerLeaseStatus:
+        entries = await self.accounting.list_entries(lease)
+        volumes = None
+        with suppress(IarnetError, TimeoutError):  # the provider is unavailable, so the volumes are unknown
+            async with asyncio.timeout(_VOLUME_LISTING_TIMEOUT_S):
+                found = await self.partitions.get(lease.scope).list_objects(lease.app, "volume")
+            volumes = tuple(sorted(each.name for each in found))
+        return PeerLeaseStatus(
+            **dict(lease) | {"renewed_at": self._get_contact(lease)},
+            instances=tuple(entry.instance for entry in entries),
+            resources=sum_resources(entries),
+            volumes=volumes,
+            expires_at=self._get_deadline(lease) if lease.is_open else None,
+        )
+
+    async def _require(self, lease_id: str) -> PeerLease:
+        if lease := next((each for each in await self._list_own() if each.id == lease_id), None):
+            return lease
+        raise NotFound(f"Lease {lease_id!r} not found.", where=lease_id, hint="List leases with `iarnet leases ls`.")
+
+    def _require_cleaned_up(self, lease: PeerLease) -> PeerLease:
+        if lease.is_open:
+            hint = f"Run `iarnet leases evict {lease.id}` first."
+            raise Conflict(f"Lease {lease.id} is in use.", where=lease.id, hint=hint)
+        if not lease.is_cleaned_up:
+            hint = "Wait until `iarnet leases ls` shows no instances."
+            raise Conflict(f"The instances of lease {lease.id} are still being removed.", where=lease.id, hint=hint)
+        return lease
+
+    def _require_not_evicted(self, lease: PeerLease | None) -> None:
+        if lease and lease.state == "evicted":
+            raise ProviderRefused(
+                f"The operator of node {self.policy.node} evicted {lease.app}.",
+                where=self.policy.node,
+                hint=f"Run it on another provider, or ask that operator to run `iarnet leases readmit {lease.id}`.",
+            )
+
+    async def _save(self, lease: PeerLease, **changes: object) -> PeerLease:
+        lease = lease.model_copy(update={"renewed_at": self._get_contact(lease), **changes})
+        await self._store.peer_leases.save(lease)
+        return lease
+
+    async def _add_event(self, lease: PeerLease, kind: str, what: str, actor: str = SYSTEM_ACTOR) -> None:
+        await self._store.events.add(
+            AppEvent(
+                time=self._clock(),
+                app="",
+                kind=f"lease.{kind}",
+                actor=actor,
+                message=f"{lease.app} of node {lease.origin_name} on {lease.scope.provider_id} {what}.",
+                data={"node": self.policy.node, "lease": lease.id, "origin_id": lease.scope.origin_id},
+            )
+        )
+
+    def _lock(self, name: str) -> asyncio.Lock:
+        return self._locks.setdefault(name, asyncio.Lock())

@@ -1,0 +1,337 @@
+"""A provider as one borrower may use it. Every argument is untrusted."""
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from typing import Any, TypeVar
+
+from iarnet.errors import Forbidden, InsufficientCapacity, InvalidInput, ProviderRefused, SpecMismatch
+from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
+from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.network import Member
+from iarnet.models.peer_workloads import (
+    MAX_EPOCH,
+    MAX_NETWORK_SIZE,
+    PEER_CONTAINER_OPTIONS,
+    VOLUME_KEY,
+    Refusal,
+    find_probe_refusal,
+    find_spec_refusal,
+)
+from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
+from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.resources import Capacity
+from iarnet.models.sharing import PeerLease, Scope
+from iarnet.models.traffic import AppNetwork
+from iarnet.providers.base import ExecSession, ImageSource
+from iarnet.sharing.leases import LeaseService
+
+T = TypeVar("T")
+
+_APP_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
+_INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
+
+
+class MemberScopes:
+    """Implements `ProviderScopes`. `allows_remote_access` returns the current state of the owner's switch."""
+
+    def __init__(self, leases: LeaseService, allows_remote_access: Callable[[], bool]) -> None:
+        self.leases = leases
+        self._allows_remote_access = allows_remote_access
+
+    async def get_scope(self, member: Member, provider_id: str) -> "MemberScope":
+        """Return the member's scope and renew its leases.
+
+        Without remote access, a member that has leases can still observe, stop and remove what it has.
+        """
+        scope = Scope(origin_id=member.id, provider_id=provider_id)
+        found = MemberScope(member, scope, self.leases, self._allows_remote_access)
+        if not self._allows_remote_access() and not await self.leases.list_scope(scope):
+            found.require_remote_access()
+        await self.leases.renew(scope)
+        return found
+
+
+class MemberScope:
+    """Implements `ProviderScope` for one request. Raises `NotFound` unless the provider is offered."""
+
+    def __init__(
+        self, member: Member, scope: Scope, leases: LeaseService, allows_remote_access: Callable[[], bool]
+    ) -> None:
+        self.scope = scope
+        self.leases = leases
+        self.partition = leases.partitions.get(scope)
+        self.owner = self.partition.owner
+        self._member = member
+        self._allows_remote_access = allows_remote_access
+
+    @property
+    def provider(self) -> "ScopedProvider":
+        """The provider, restricted to the borrower's objects."""
+        return ScopedProvider(self)
+
+    def hold_lease(self, app: str) -> AbstractAsyncContextManager[PeerLease]:
+        """Return the context in which anything is created for an application. See `LeaseService.hold`."""
+        self.require_remote_access()
+        return self.leases.hold(self.scope, self._member, _require_app_name(app))
+
+    async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
+        """Validate the spec, reserve its resources and start it. See `ProviderScope.deploy`."""
+        self.refuse(find_spec_refusal(spec), spec.component)
+        for port in spec.ports:
+            if port.host_port:
+                self.leases.accounting.require_publishable(port.host_port, port.host_ip)
+        return await _run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets))
+
+    def require_remote_access(self) -> None:
+        """Raise `Forbidden` if the owner has turned remote access off."""
+        if not self._allows_remote_access():
+            node = self.leases.policy.node
+            hint = f"Run `iarnet network remote-access on` on {node}."
+            raise Forbidden(f"Node {node} does not allow remote access.", where=node, hint=hint)
+
+    def refuse(self, refusal: Refusal | None, component: str = "") -> None:
+        """Raise `ProviderRefused` if there is a refusal."""
+        if refusal:
+            raise ProviderRefused(
+                f"Node {self.leases.policy.node} does not allow {refusal.request} for a peer.",
+                where=f"{component}.{refusal.field}".lstrip("."),
+                component=component,
+                hint="Remove the option, or run the component on one of the deploying node's own providers.",
+            )
+
+    async def _deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
+        partition, accounting = self.partition, self.leases.accounting
+        async with self.hold_lease(spec.app) as lease, partition.lock(spec.name):
+            existing = await partition.provider.inspect(spec.name)
+            # Before the reservation, which would otherwise shrink that of the existing instance.
+            if existing and existing.spec_hash != spec.spec_hash:
+                raise SpecMismatch(
+                    f"{spec.name} already exists with a different spec ({existing.spec_hash} instead of "
+                    f"{spec.spec_hash}).",
+                    where=self.scope.provider_id,
+                    component=spec.component,
+                    hint="Remove it first. A changed component gets a new revision and therefore a new name.",
+                )
+            await accounting.reserve(lease, spec)
+            try:
+                ports = [(port.host_port, port.protocol) for port in spec.ports if port.host_port]
+                if ports:
+                    await accounting.claim_host_ports(lease, spec.name, ports)
+                with partition.secrets.provide(secrets):
+                    await partition.secrets.keep_for_health_check(spec)
+                    instance = await partition.provider.deploy(spec)
+            except BaseException:
+                # The instance may exist, and the provider may be unable to say so.
+                await accounting.activate(lease, spec.name)
+                if await partition.provider.inspect(spec.name) is None:
+                    await accounting.release(lease, [spec.name])
+                raise
+            await self._activate(lease, spec)
+            return instance
+
+    async def _activate(self, lease: PeerLease, spec: InstanceSpec) -> None:
+        accounting = self.leases.accounting
+        try:
+            while not await accounting.activate(lease, spec.name):  # the start outlasted the reservation
+                await accounting.reserve(lease, spec)
+        except InsufficientCapacity:
+            await self.partition.remove_instance(spec.app, spec.name)
+            await accounting.release(lease, [spec.name])
+            raise
+        await self.leases.activate(lease.id, spec.epoch)
+
+
+class ScopedProvider:
+    """Implements `ContainerProvider` for a borrower. Every `owner` argument is replaced with the scope's."""
+
+    def __init__(self, scope: MemberScope) -> None:
+        self._scope = scope
+        self._leases = scope.leases
+        self._partition = scope.partition
+        self._provider = scope.partition.provider
+        self._owner = scope.owner
+        info = scope.partition.shared.info
+        restrictions = {
+            "container_options": PEER_CONTAINER_OPTIONS,
+            "gpu": info.capabilities.gpu and scope.leases.policy.resources.gpu_millis > 0,
+        }
+        self.info = info.model_copy(update={"capabilities": info.capabilities.model_copy(update=restrictions)})
+
+    async def capacity(self) -> Capacity:
+        """Return the borrower's share: its limit, or what others have left if that is less."""
+        total = await self._leases.accounting.measure_share(self._scope.scope)
+        available = total.minus(self._partition.usage)
+        return Capacity(total=total, used=total.minus(available), available=available)
+
+    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Load or pull an image into the scope."""
+        self._scope.require_remote_access()
+        await self._provider.ensure_image(image, source)
+
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the volume paths of one of the scope's images, or None."""
+        return await self._provider.list_image_volume_paths(image)
+
+    async def deploy(self, spec: InstanceSpec) -> Instance:
+        """Deploy an instance that needs no secrets."""
+        return await self._scope.deploy(spec, {})
+
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+        """Open the application's lease, and return its network."""
+        if not (0 <= address_count <= MAX_NETWORK_SIZE and 0 <= network_size <= MAX_NETWORK_SIZE):
+            request = f"a network with more than {MAX_NETWORK_SIZE} instances or services"
+            self._scope.refuse(Refusal("network_size", request))
+        async with self._scope.hold_lease(app):
+            return await self._provider.ensure_network(app, max(address_count, 1), network_size)
+
+    async def remove(self, name: str, epoch: int) -> bool:
+        """Remove one of the scope's instances, and release its resources."""
+        return await _run_to_completion(self._remove(_require_instance_name(name), _require_epoch(epoch)))
+
+    async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
+        """Remove the application's network and the given volumes, and end its lease if no instance is left."""
+        for key in volumes:
+            _require_match(VOLUME_KEY, key, "volume")
+        await self._provider.release(_require_app_name(app), _require_epoch(epoch), volumes)
+        await self._leases.release_if_unused(self._scope.scope.derive_lease_id(app))
+
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+        """List the scope's objects."""
+        return await self._provider.list_managed_objects(self._owner)
+
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+        """Remove one of the scope's objects. For the borrower, no other object exists."""
+        objects = await self.list_managed_objects(self._owner)
+        if own := next((each for each in objects if (each.kind, each.id) == (resource.kind, resource.id)), None):
+            await _run_to_completion(self._remove_object(own, _require_epoch(epoch)))
+
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Return the sizes of the scope's volumes."""
+        return await self._provider.measure_volumes(self._owner)
+
+    async def stop(self, name: str) -> bool:
+        """Stop one of the scope's instances. It keeps its resources, so that it can be restarted."""
+        return await self._provider.stop(_require_instance_name(name))
+
+    async def restart(self, name: str) -> Instance:
+        """Restart one of the scope's instances."""
+        return await self._provider.restart(_require_instance_name(name))
+
+    async def inspect(self, name: str) -> Instance | None:
+        """Return one of the scope's instances, or None."""
+        return await self._provider.inspect(_require_instance_name(name))
+
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List the scope's instances."""
+        return await self._provider.list_instances(self._owner, app and _require_app_name(app))
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Wait for one of the scope's instances."""
+        self._require_allowed_probe(spec.health)
+        own = started if started and started.name == spec.name else None
+        return await self._provider.wait_ready(spec.model_copy(update={"owner": self._owner}), condition, own)
+
+    async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
+        """Run a health check against one of the scope's instances."""
+        self._require_allowed_probe(check)
+        return await self._provider.probe(_require_instance_name(name), check)
+
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the listening sockets of one of the scope's instances."""
+        return await self._provider.list_listeners(_require_instance_name(name))
+
+    async def execute(
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> ExecSession:
+        """Start a command in one of the scope's instances."""
+        self._scope.require_remote_access()
+        return await self._provider.execute(_require_instance_name(name), command, stdin=stdin, tty=tty)
+
+    def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
+        """Stream the log of one of the scope's instances."""
+        return self._provider.logs(_require_instance_name(name), query)
+
+    async def usage(self, owner: str) -> list[UsageSample]:
+        """Sample the scope's running instances."""
+        return await self._partition.sample_usage()
+
+    def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
+        """Stream the events of the scope's instances."""
+        return self._provider.events(self._owner)
+
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        """Return whether the borrower could bind a port. It can publish only on those in the owner's range."""
+        if not 0 < port <= 65535 or protocol not in ("tcp", "udp"):
+            return False
+        accounting = self._leases.accounting
+        if published and not await accounting.is_host_port_available(self._scope.scope, (port, protocol)):
+            return False
+        return await self._provider.is_host_port_free(port, protocol, published=published)
+
+    async def check_health(self) -> ProviderHealth:
+        """Check the provider."""
+        return await self._provider.check_health()
+
+    async def aclose(self) -> None:
+        """Do nothing: the connections belong to the owner."""
+
+    async def _remove(self, name: str, epoch: int) -> bool:
+        async with self._partition.lock(name):
+            instance = await self._provider.inspect(name)
+            was_killed = await self._provider.remove(name, epoch)
+            await self._release_resources(name, instance.app if instance else None)
+            return was_killed
+
+    async def _remove_object(self, resource: ManagedResource, epoch: int) -> None:
+        async with self._partition.lock(resource.name):
+            await self._provider.remove_managed_object(resource, epoch)
+            if resource.kind == "instance" and await self._provider.inspect(resource.name) is None:
+                await self._release_resources(resource.name, resource.app)
+        if resource.kind in ("network", "volume") and not await self._partition.list_objects(resource.app, "network"):
+            await self._leases.release_if_unused(self._scope.scope.derive_lease_id(resource.app))
+
+    async def _release_resources(self, name: str, app: str | None) -> None:
+        """Release what an instance held. Its application is unknown if it was already gone."""
+        for lease in await self._leases.list_scope(self._scope.scope):
+            if app in (None, lease.app):
+                await self._leases.accounting.release(lease, [name])
+
+    def _require_allowed_probe(self, check: HealthCheck | None) -> None:
+        self._scope.refuse(find_probe_refusal(check) if check else None)
+
+
+async def _run_to_completion(operation: Coroutine[Any, Any, T]) -> T:
+    """Delay a cancellation until the operation has ended, so that hanging up cannot skip its accounting."""
+    task = asyncio.ensure_future(operation)
+    try:
+        return await asyncio.shield(task)
+    except asyncio.CancelledError:
+        task.add_done_callback(lambda done: done.cancelled() or done.exception())
+        await asyncio.wait([task])
+        raise
+
+
+def _require_app_name(name: str) -> str:
+    return _require_match(_APP_NAME, name, "application")
+
+
+def _require_instance_name(name: str) -> str:
+    return _require_match(_INSTANCE_NAME, name, "instance")
+
+
+def _require_match(pattern: re.Pattern[str], name: str, kind: str) -> str:
+    if not pattern.fullmatch(name):
+        hint = "Use the name that the provider lists."
+        raise InvalidInput(f"{name[:100]!r} is not a valid {kind} name.", where=kind, hint=hint)
+    return name
+
+
+def _require_epoch(epoch: int) -> int:
+    if not 0 <= epoch <= MAX_EPOCH:
+        raise InvalidInput("The epoch is out of range.", where="epoch", hint=f"Use 0 to {MAX_EPOCH}.")
+    return epoch

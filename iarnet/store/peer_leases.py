@@ -1,0 +1,50 @@
+"""SQL storage of the leases that this node has granted to other members."""
+
+from datetime import datetime
+from typing import Any
+
+from sqlalchemy import Row, select, update
+
+from iarnet.models.sharing import PeerLease, Scope
+from iarnet.store.database import Database
+from iarnet.store.statements import delete_rows, select_rows, upsert_row
+from iarnet.store.tables import peer_leases
+
+_ALL = select(peer_leases).order_by(peer_leases.c.id)
+
+
+class SqlPeerLeaseRepository:
+    """SQL implementation of `PeerLeaseRepository`."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def save(self, lease: PeerLease) -> None:
+        """Upsert a lease."""
+        values = lease.scope.model_dump() | {"lease": lease, "renewed_at": lease.renewed_at}
+        await self._database.write(lambda connection: upsert_row(connection, peer_leases, {"id": lease.id}, values))
+
+    async def renew(self, scope: Scope, time: datetime) -> None:
+        """Update the scope's leases in one statement."""
+        statement = update(peer_leases).filter_by(**scope.model_dump()).values(renewed_at=time)
+        await self._database.write(lambda connection: connection.execute(statement))
+
+    async def delete(self, lease_id: str) -> None:
+        """Delete a lease's row."""
+        await self._database.write(lambda connection: delete_rows(connection, peer_leases, id=lease_id))
+
+    async def find(self, lease_id: str) -> PeerLease | None:
+        """Read one lease."""
+        row = await self._database.read(lambda connection: select_rows(connection, _ALL, id=lease_id).one_or_none())
+        return _row_to_lease(row) if row else None
+
+    async def list(self, origin_id: str | None = None, provider_id: str | None = None) -> list[PeerLease]:
+        """Read the leases, ordered by ID."""
+        return await self._database.read(
+            lambda c: [_row_to_lease(r) for r in select_rows(c, _ALL, origin_id=origin_id, provider_id=provider_id)]
+        )
+
+
+def _row_to_lease(row: Row[Any]) -> PeerLease:
+    lease: PeerLease = row.lease
+    return lease.model_copy(update={"renewed_at": row.renewed_at})

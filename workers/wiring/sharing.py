@@ -1,0 +1,58 @@
+"""Connects the parts that run other members' applications on this node's providers."""
+
+from collections.abc import Callable
+
+from temporalio.client import Client
+
+from activities.leases import notify_lease_workflow
+from iarnet.config.settings import Settings
+from iarnet.models.sharing import PeerLease, SharingPolicy
+from iarnet.providers.base import Providers
+from iarnet.secrets.base import SecretStore
+from iarnet.sharing.leases import LeaseService
+from iarnet.sharing.partitions import Partitions
+from iarnet.sharing.scoped_provider import MemberScopes
+from iarnet.store.base import Clock, Store
+
+
+class NodeSharing:
+    """The owner's side of running on a peer. Members are refused until `client` and the switch have been set.
+
+    Attributes:
+        scopes: What the handlers of members' calls use.
+        client: The connection to Temporal.
+        allows_remote_access: Returns the state of the owner's switch.
+    """
+
+    def __init__(
+        self, settings: Settings, store: Store, secrets: SecretStore, providers: Providers, owner: str, clock: Clock
+    ) -> None:
+        policy = create_sharing_policy(settings)
+        self.client: Client | None = None
+        self.allows_remote_access: Callable[[], bool] = lambda: False
+        partitions = Partitions(providers, secrets, owner, policy)
+        self.leases = LeaseService(store, secrets, partitions, policy, clock, self._notify)
+        self.scopes = MemberScopes(self.leases, lambda: self.allows_remote_access())
+
+    async def aclose(self) -> None:
+        """Close the connections. Borrowed instances keep running."""
+        await self.leases.partitions.aclose()
+
+    async def _notify(self, lease: PeerLease) -> None:
+        assert self.client
+        await notify_lease_workflow(self.client, self.leases.policy.node, lease)
+
+
+def create_sharing_policy(settings: Settings) -> SharingPolicy:
+    """Return the owner's policy from the settings."""
+    sharing = settings.sharing
+    return SharingPolicy(
+        node=settings.node_name,
+        resources=sharing.to_resources(),
+        instances=sharing.instances,
+        applications=sharing.applications,
+        images=sharing.images,
+        abandon_after_s=sharing.abandon_after_s,
+        host_ports=settings.docker.port_range,
+        network_pool=settings.docker.network_pool,
+    )
