@@ -52,7 +52,8 @@ from iarnet.network.calls import NodePeerCalls
 from iarnet.observability import logging
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
-from iarnet.providers.registry import DockerOptions, ProviderRegistry, default_docker_sockets
+from iarnet.providers.docker.factory import DockerOptions, default_docker_sockets
+from iarnet.providers.registry import ProviderRegistry
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist

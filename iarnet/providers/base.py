@@ -7,6 +7,7 @@ The contract tests in `tests/contract/` run against every implementation.
 """
 
 from collections.abc import AsyncIterator, Sequence
+from pathlib import Path
 from typing import Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
@@ -20,7 +21,7 @@ from iarnet.models.instance import (
     OutputChunk,
     ProbeResult,
 )
-from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
+from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
@@ -309,6 +310,21 @@ class Shareable(Protocol):
 
         `shared_images` has patterns of this provider's own images that it may use too.
         """
+
+
+class ProviderFactory(Protocol):
+    """Creates the providers of one type from their registrations."""
+
+    async def create_registered(
+        self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
+    ) -> Provider:
+        """Create a provider without connecting to it. `directory` is private, and deleted along with the provider.
+
+        Raises:
+            InvalidInput: The URL or the configuration is invalid.
+            NotFound: A referenced secret doesn't exist.
+        """
+        ...
 
 
 class Providers(Protocol):

@@ -23,26 +23,26 @@ _SERVER_ERROR_TIMEOUT_S = 60.0
 
 
 async def poll_until_ready(
-    provider: Provider, spec: InstanceSpec, goal: DependencyCondition, started: Instance | None = None
+    provider: Provider, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
 ) -> Instance:
-    """Poll until the instance meets `goal`, and return it. `started` is its last known state.
+    """Poll until the instance meets `condition`, and return it. `started` is its last known state.
 
     The polling interval grows, so that a fast start is noticed immediately and a slow one is cheap. An instance
     without a health check is healthy after running for one second.
 
     Raises:
         InstanceExited: The instance exited or disappeared.
-        NotReady: It did not meet the goal in time.
+        NotReady: It did not meet the condition in time.
         WrongPort: It listens on a different port than declared.
     """
     check = spec.health or HealthCheck(type="none")
-    deadline = time.monotonic() + (_JOB_TIMEOUT_S if goal == "completed" else check.start_period_s)
+    deadline = time.monotonic() + (_JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
     interval_s = _INITIAL_POLL_INTERVAL_S
     health = _StartupProbe(provider, spec, check)
     instance = started
     while True:
         # Skip the inspection if the last probe saw the instance running.
-        if instance is None or goal == "completed" or instance.state != "running" or not health.last.running:
+        if instance is None or condition == "completed" or instance.state != "running" or not health.last.running:
             instance = await provider.inspect(spec.name)
         if instance is None:
             raise InstanceExited(
@@ -50,14 +50,14 @@ async def poll_until_ready(
                 component=spec.component,
                 hint=_retry_hint(spec),
             )
-        if instance.state == "exited" and (goal != "completed" or instance.exit_code != 0):
-            raise _exit_error(spec, instance, goal)
-        if instance.state == "exited" or (goal == "started" and instance.state == "running"):
+        if instance.state == "exited" and (condition != "completed" or instance.exit_code != 0):
+            raise _exit_error(spec, instance, condition)
+        if instance.state == "exited" or (condition == "started" and instance.state == "running"):
             return instance
-        if goal == "healthy" and instance.state == "running" and await health.is_ready():
+        if condition == "healthy" and instance.state == "running" and await health.is_ready():
             return instance
         if time.monotonic() > deadline:
-            raise _timeout_error(spec, check, goal, str(health))
+            raise _timeout_error(spec, check, condition, str(health))
         await asyncio.sleep(interval_s)
         interval_s = min(_MAX_POLL_INTERVAL_S, interval_s * 1.3)
 
@@ -114,18 +114,18 @@ def _retry_hint(spec: InstanceSpec) -> str:
     return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
 
 
-def _exit_error(spec: InstanceSpec, instance: Instance, goal: DependencyCondition) -> InstanceExited:
+def _exit_error(spec: InstanceSpec, instance: Instance, condition: DependencyCondition) -> InstanceExited:
     mib = max(512, 2 * spec.resources.memory_bytes // MIB)
     memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
     hint = memory_hint if instance.was_killed else _retry_hint(spec)
-    when = "before completing" if goal == "completed" else "during startup"
+    when = "before completing" if condition == "completed" else "during startup"
     return InstanceExited(
         f"{spec.component} {instance.exit_description} {when}.", component=spec.component, where=spec.name, hint=hint
     )
 
 
-def _timeout_error(spec: InstanceSpec, check: HealthCheck, goal: DependencyCondition, detail: str) -> NotReady:
-    if goal == "completed":
+def _timeout_error(spec: InstanceSpec, check: HealthCheck, condition: DependencyCondition, detail: str) -> NotReady:
+    if condition == "completed":
         return NotReady(
             f"{spec.component} did not complete within {_JOB_TIMEOUT_S:g} s.",
             component=spec.component,

@@ -3,42 +3,14 @@
 import asyncio
 import tempfile
 from collections.abc import Iterable
-from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
-from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
-from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.models.provider import ProviderInfo, ProviderRegistration, ProviderType
 from iarnet.models.resources import ProviderLimits
-from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, SecretReader
-from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
-from iarnet.providers.docker.provider import DockerProvider
-from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
-
-
-def default_docker_sockets(home: Path, uid: int) -> tuple[str, ...]:
-    """Return the usual socket URLs of the system engine, a rootless engine and Docker Desktop."""
-    paths = (Path("/var/run/docker.sock"), Path(f"/run/user/{uid}/docker.sock"), home / ".docker/run/docker.sock")
-    return tuple(f"unix://{path}" for path in paths)
-
-
-@dataclass(frozen=True)
-class DockerOptions:
-    """Options shared by all Docker providers of a node."""
-
-    network_pool: str = "10.210.0.0/16"
-    publish_address: str = "0.0.0.0"
-    concurrency: int = 4
-    local_id: str = LOCAL_PROVIDER_ID
-    """Provider ID of the local engine."""
-    gateway: bool = False
-    """Whether a gateway runs on this machine."""
-    gateway_image: GatewayImage | None = None
-    """Base image of the gateway containers on remote engines; None disables them."""
-    allowlist: HostAllowlist = NO_PRIVATE_HOSTS
-    """The private registries from which applications' images may be pulled."""
+from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, ProviderFactory, SecretReader
+from iarnet.providers.docker.factory import DockerOptions, DockerProviderFactory
 
 
 class ProviderRegistry:
@@ -51,9 +23,9 @@ class ProviderRegistry:
         self, *, node: str, owner: str, secrets: SecretReader, docker: DockerOptions = DockerOptions()
     ) -> None:
         self._node = node
-        self._owner = owner
-        self._secrets = secrets
-        self._docker = docker
+        self._local_id = docker.local_id
+        self._docker = DockerProviderFactory(owner, secrets, docker)
+        self._factories: dict[ProviderType, ProviderFactory] = {"docker": self._docker}
         self._providers: dict[str, Provider] = {}
         self._limits: dict[str, ProviderLimits | None] = {}
         self._directories: dict[str, tempfile.TemporaryDirectory[str]] = {}
@@ -81,16 +53,20 @@ class ProviderRegistry:
 
         Once an engine is found, later calls return the same provider. Returns None if no engine is reachable yet.
         """
-        local = local_provider_info(self._node, self._docker.local_id)
+        local = local_provider_info(self._node, self._local_id)
         if local.id in self._providers:
             return self._providers[local.id]
         for url in urls:
-            provider = self._docker_provider(local, DockerEngineConnection(url))
+            provider = self._docker.create_local(local, url)
             if (await provider.check_health()).reachable:
                 self._providers[local.id] = provider
                 return provider
             await provider.aclose()
         return None
+
+    def add_factory(self, provider_type: ProviderType, factory: ProviderFactory) -> None:
+        """Accept registrations of another provider type. Docker is built in."""
+        self._factories[provider_type] = factory
 
     def add(self, provider: Provider) -> None:
         """Add an existing provider object. Raises `AlreadyExists`."""
@@ -132,67 +108,20 @@ class ProviderRegistry:
     async def _create_provider(
         self, registration: ProviderRegistration
     ) -> tuple[Provider, tempfile.TemporaryDirectory[str]]:
-        if registration.type != "docker":
+        factory = self._factories.get(registration.type)
+        if factory is None:
             raise InvalidInput(
-                f"Provider type {registration.type} is not supported.", where="type", hint="Supported types: docker."
+                f"Provider type {registration.type} is not supported.",
+                where="type",
+                hint=f"Supported types: {', '.join(sorted(self._factories))}.",
             )
+        info = registered_provider_info(registration, self._node)
         directory = tempfile.TemporaryDirectory(prefix="iarnet-")
         try:
-            connection = await self._connection(registration, Path(directory.name))
+            return await factory.create_registered(info, registration, Path(directory.name)), directory
         except BaseException:
             directory.cleanup()
             raise
-        gateway_image = None if registration.config.get("gateway") == "false" else self._docker.gateway_image
-        return self._docker_provider(
-            registered_provider_info(registration, self._node), connection, gateway_image
-        ), directory
-
-    async def _connection(self, registration: ProviderRegistration, directory: Path) -> DockerEngineConnection:
-        scheme = urlsplit(registration.url).scheme
-        if scheme == "tcp":
-            return DockerEngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
-        if scheme == "ssh":
-            return DockerEngineConnection(
-                registration.url,
-                tunnel=SshTunnel(registration.url, await self._write_ssh_files(registration, directory), directory),
-            )
-        return DockerEngineConnection(registration.url)
-
-    async def _write_tls_files(self, registration: ProviderRegistration, directory: Path) -> TlsFiles | None:
-        if registration.config.get("insecure") == "true":
-            return None
-        files = TlsFiles(directory / "ca.pem", directory / "cert.pem", directory / "key.pem")
-        _write_private_file(files.ca, _require(registration.config, "ca_cert", "config"))
-        _write_private_file(files.cert, _require(registration.config, "client_cert", "config"))
-        _write_private_file(
-            files.key, await self._secrets.get(_require(registration.secrets, "client_key", "secrets"))
-        )
-        return files
-
-    async def _write_ssh_files(self, registration: ProviderRegistration, directory: Path) -> SshLogin:
-        key, hosts = directory / "key", directory / "known_hosts"
-        if "ssh_key" in registration.secrets:
-            _write_private_file(key, await self._secrets.get(registration.secrets["ssh_key"]))
-        if "known_hosts" in registration.config:
-            _write_private_file(hosts, registration.config["known_hosts"])
-        return SshLogin(key if key.exists() else None, hosts if hosts.exists() else None)
-
-    def _docker_provider(
-        self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
-    ) -> DockerProvider:
-        return DockerProvider(
-            info,
-            connection,
-            owner=self._owner,
-            secrets=self._secrets,
-            network_pool=self._docker.network_pool,
-            publish_address=self._docker.publish_address,
-            concurrency=self._docker.concurrency,
-            gateway=self._docker.gateway and info.id == self._docker.local_id,
-            gateway_image=gateway_image,
-            allowlist=self._docker.allowlist,
-            route_image=self._docker.gateway_image.image if self._docker.gateway_image else DEFAULT_BASE_IMAGE,
-        )
 
 
 def local_provider_info(node: str, id: str = LOCAL_PROVIDER_ID) -> ProviderInfo:
@@ -213,20 +142,3 @@ def registered_provider_info(registration: ProviderRegistration, node: str) -> P
         home=node,
         labels=registration.labels,
     )
-
-
-def _require(values: dict[str, str], key: str, section: str) -> str:
-    if not values.get(key):
-        raise InvalidInput(
-            f"A Docker engine over TCP requires {section}.{key}.",
-            where=f"{section}.{key}",
-            hint="Pass `--config-value ca_cert=@FILE --config-value client_cert=@FILE --secret "
-            "client_key=NAME`. Without TLS, anyone could control the host.",
-        )
-    return values[key]
-
-
-def _write_private_file(path: Path, text: str) -> None:
-    """Write a file that has mode 0600 from its creation. OpenSSH requires the final newline."""
-    path.touch(mode=0o600)
-    path.write_text(text if text.endswith("\n") else text + "\n")

@@ -31,10 +31,11 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistr
 from iarnet.models.resources import MIB, Resources
 from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
 from iarnet.providers.docker.container_spec import OWNER_LABEL
+from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.registry import DockerOptions, ProviderRegistry
+from iarnet.providers.registry import ProviderRegistry
 from tests.contract.docker_engine import IMAGE
 from tests.contract.provider_harness import (
     PORT,

@@ -21,9 +21,10 @@ from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, REMOTE_SOCKET
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderRegistration
 from iarnet.providers.docker.exec_stream import ExecStream
+from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
-from iarnet.providers.registry import DockerOptions, ProviderRegistry
+from iarnet.providers.registry import ProviderRegistry
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.contract.provider_harness import PlainSecrets
 from tests.integration.gateway_harness import ContinuousLoad, GatewayHarness, eventually, http_get

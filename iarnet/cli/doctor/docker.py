@@ -48,7 +48,7 @@ def _uses_docker(machine: DoctorCheckContext) -> bool:
 
 def _addresses(machine: DoctorCheckContext) -> list[str]:
     """Return the configured engine address, or the default sockets."""
-    from iarnet.providers.registry import default_docker_sockets
+    from iarnet.providers.docker.factory import default_docker_sockets
 
     configured = machine.settings.docker.host
     return [configured] if configured else list(default_docker_sockets(Path.home(), os.getuid()))

@@ -18,8 +18,9 @@ from fastapi.responses import JSONResponse
 
 from iarnet.models.component import EnvVar
 from iarnet.models.provider import ProviderCapabilities, ProviderRegistration
+from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayImage
-from iarnet.providers.registry import DockerOptions, ProviderRegistry
+from iarnet.providers.registry import ProviderRegistry
 from tests.conftest import skip_missing
 
 LOCAL_ADDRESS = "127.0.0.1"

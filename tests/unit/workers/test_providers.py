@@ -17,8 +17,9 @@ from iarnet.models.provider import ProviderRegistration
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.providers.base import Provider
+from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.memory.provider import MemoryProvider
-from iarnet.providers.registry import DockerOptions, ProviderRegistry
+from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store

@@ -1,0 +1,121 @@
+"""Creation of Docker providers, for the local engine and from registrations."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
+from iarnet.docker_engine.ssh import SshLogin, SshTunnel
+from iarnet.errors import InvalidInput
+from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.providers.base import LOCAL_PROVIDER_ID, SecretReader
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayImage
+from iarnet.providers.docker.provider import DockerProvider
+from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
+
+
+def default_docker_sockets(home: Path, uid: int) -> tuple[str, ...]:
+    """Return the usual socket URLs of the system engine, a rootless engine and Docker Desktop."""
+    paths = (Path("/var/run/docker.sock"), Path(f"/run/user/{uid}/docker.sock"), home / ".docker/run/docker.sock")
+    return tuple(f"unix://{path}" for path in paths)
+
+
+@dataclass(frozen=True)
+class DockerOptions:
+    """Options shared by all Docker providers of a node."""
+
+    network_pool: str = "10.210.0.0/16"
+    publish_address: str = "0.0.0.0"
+    concurrency: int = 4
+    local_id: str = LOCAL_PROVIDER_ID
+    """Provider ID of the local engine."""
+    gateway: bool = False
+    """Whether a gateway runs on this machine."""
+    gateway_image: GatewayImage | None = None
+    """Base image of the gateway containers on remote engines; None disables them."""
+    allowlist: HostAllowlist = NO_PRIVATE_HOSTS
+    """The private registries from which applications' images may be pulled."""
+
+
+class DockerProviderFactory:
+    """Creates Docker providers that run the instances of `owner`. Implements `ProviderFactory`."""
+
+    def __init__(self, owner: str, secrets: SecretReader, options: DockerOptions) -> None:
+        self._owner = owner
+        self._secrets = secrets
+        self._options = options
+
+    def create_local(self, info: ProviderInfo, url: str) -> DockerProvider:
+        """Create the provider for the engine on this machine, without connecting to it."""
+        return self._create(info, DockerEngineConnection(url))
+
+    async def create_registered(
+        self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
+    ) -> DockerProvider:
+        """Create the provider for an engine that is reached over TLS, SSH or a socket."""
+        gateway_image = None if registration.config.get("gateway") == "false" else self._options.gateway_image
+        return self._create(info, await self._connection(registration, directory), gateway_image)
+
+    async def _connection(self, registration: ProviderRegistration, directory: Path) -> DockerEngineConnection:
+        scheme = urlsplit(registration.url).scheme
+        if scheme == "tcp":
+            return DockerEngineConnection(registration.url, tls=await self._write_tls_files(registration, directory))
+        if scheme == "ssh":
+            return DockerEngineConnection(
+                registration.url,
+                tunnel=SshTunnel(registration.url, await self._write_ssh_files(registration, directory), directory),
+            )
+        return DockerEngineConnection(registration.url)
+
+    async def _write_tls_files(self, registration: ProviderRegistration, directory: Path) -> TlsFiles | None:
+        if registration.config.get("insecure") == "true":
+            return None
+        files = TlsFiles(directory / "ca.pem", directory / "cert.pem", directory / "key.pem")
+        _write_private_file(files.ca, _require(registration.config, "ca_cert", "config"))
+        _write_private_file(files.cert, _require(registration.config, "client_cert", "config"))
+        _write_private_file(
+            files.key, await self._secrets.get(_require(registration.secrets, "client_key", "secrets"))
+        )
+        return files
+
+    async def _write_ssh_files(self, registration: ProviderRegistration, directory: Path) -> SshLogin:
+        key, hosts = directory / "key", directory / "known_hosts"
+        if "ssh_key" in registration.secrets:
+            _write_private_file(key, await self._secrets.get(registration.secrets["ssh_key"]))
+        if "known_hosts" in registration.config:
+            _write_private_file(hosts, registration.config["known_hosts"])
+        return SshLogin(key if key.exists() else None, hosts if hosts.exists() else None)
+
+    def _create(
+        self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
+    ) -> DockerProvider:
+        return DockerProvider(
+            info,
+            connection,
+            owner=self._owner,
+            secrets=self._secrets,
+            network_pool=self._options.network_pool,
+            publish_address=self._options.publish_address,
+            concurrency=self._options.concurrency,
+            gateway=self._options.gateway and info.id == self._options.local_id,
+            gateway_image=gateway_image,
+            allowlist=self._options.allowlist,
+            route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
+        )
+
+
+def _require(values: dict[str, str], key: str, section: str) -> str:
+    if not values.get(key):
+        raise InvalidInput(
+            f"A Docker engine over TCP requires {section}.{key}.",
+            where=f"{section}.{key}",
+            hint="Pass `--config-value ca_cert=@FILE --config-value client_cert=@FILE --secret "
+            "client_key=NAME`. Without TLS, anyone could control the host.",
+        )
+    return values[key]
+
+
+def _write_private_file(path: Path, text: str) -> None:
+    """Write a file that has mode 0600 from its creation. OpenSSH requires the final newline."""
+    path.touch(mode=0o600)
+    path.write_text(text if text.endswith("\n") else text + "\n")
