@@ -308,6 +308,9 @@ class ChangeSaga:
         if deployment.previous_revision or self._has_healthy_instance():
             return ()
         queues = {op.provider_id: op.queue for op in failed if op.kind in ("pull", "deploy", "ready")}
+        if queues and self._executor:
+            # Every provider of the application opens its listeners before the first instance starts.
+            queues |= {op.provider_id: op.queue for op in self._executor.plan.operations if op.kind == "serve"}
         after = tuple(operation.id for operation in removals)
         return tuple(
             Operation(id=f"release.{id}", kind="release", provider_id=id, queue=queue, after=after)
