@@ -6,7 +6,7 @@ import socket
 import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 import docker
 
@@ -22,6 +22,7 @@ from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.memory.provider import MemoryProvider
+from tests.contract.core_provider import CoreProvider
 from tests.contract.docker_engine import IMAGE, engine_url, exec_output, sweep, sweeping_client
 from tests.contract.engine_access import EngineAccess
 
@@ -213,6 +214,26 @@ class MemoryHarness:
     def _fault(self, operation: str, name: str) -> None:
         if (operation, name) in self._broken:
             raise ConnectionAbortedError(operation)
+
+
+class CoreHarness(MemoryHarness):
+    """The harness for a provider without any optional protocol."""
+
+    def __init__(self, owner: str, app: str) -> None:
+        super().__init__(owner, app)
+        self.provider = _restrict_to_core(self.memory)
+
+    def unreachable(self) -> Provider:
+        self.memory.disconnect()
+        return self.provider
+
+    async def create_foreign(self, name: str) -> None:
+        await super().create_foreign(name)
+        self.provider = _restrict_to_core(self.memory)
+
+
+def _restrict_to_core(provider: MemoryProvider) -> Provider:
+    return cast(Provider, CoreProvider(provider))
 
 
 class DockerHarness:

@@ -13,7 +13,9 @@ import pytest
 from iarnet.errors import (
     Conflict,
     ImageUnavailable,
+    InstanceExited,
     NotFound,
+    NotReady,
     PortTaken,
     ProviderRefused,
     ProviderUnavailable,
@@ -25,13 +27,15 @@ from iarnet.models.instance import ExecResult, InstanceSpec, ListeningSocket, Lo
 from iarnet.models.provider import ProviderEvent
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Resources
-from iarnet.providers.base import ExecSession, Provider
+from iarnet.providers.base import AppNetworks, Exec, ExecSession, HostPorts, ImageStore, PortInspection, Provider
 from iarnet.providers.exec_result import collect_exec_result
+from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
 from tests.contract.engine_access import EngineAccess, open_engine_access
 from tests.contract.provider_harness import (
     PORT,
     TIMEOUT_S,
+    CoreHarness,
     MemoryHarness,
     ProviderHarness,
     docker_harness,
@@ -42,6 +46,15 @@ from tests.hypothesis_settings import DEEP
 
 HTTP = HealthCheck(type="http", port=PORT, timeout_s=TIMEOUT_S)
 MISSING_IMAGE = "iarnet.invalid/missing:1"
+OPTIONAL_PROTOCOLS = {
+    "image_store": ImageStore,
+    "publish_ports": HostPorts,
+    "app_networks": AppNetworks,
+    "exec": Exec,
+    "port_inspection": PortInspection,
+}
+LIMITED_HARNESSES = {"core": CORE_CAPABILITIES}
+"""The capabilities of the providers that lack some. The marker `requires` selects among them."""
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -53,6 +66,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     params: list[Any] = ["memory", pytest.param("docker", marks=marks)]
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
+    required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
+    params += [id for id, supported in LIMITED_HARNESSES.items() if all(getattr(supported, n) for n in required)]
     metafunc.parametrize("harness", params, indirect=True)
 
 
@@ -79,6 +94,9 @@ async def harness(
 ) -> AsyncIterator[ProviderHarness]:
     if request.param == "memory":
         yield MemoryHarness("test", "shop")
+        return
+    if request.param == "core":
+        yield CoreHarness("test", "shop")
         return
     async with docker_harness(await open_access(request.param)) as instance:
         yield instance
@@ -131,16 +149,21 @@ async def test_crash_between_create_and_start_leaves_no_duplicate(harness: Provi
     assert len(await harness.provider.list_instances(harness.owner)) == 1
 
 
-async def test_missing_image_raises_image_unavailable(harness: ProviderHarness) -> None:
+@pytest.mark.requires("image_store")
+async def test_fetching_missing_image_raises_image_unavailable(harness: ProviderHarness) -> None:
     with pytest.raises(ImageUnavailable, match=MISSING_IMAGE) as error:
         await harness.provider.ensure_image(MISSING_IMAGE)
     assert error.value.hint
+
+
+async def test_deploying_missing_image_raises_image_unavailable(harness: ProviderHarness) -> None:
     with pytest.raises(ImageUnavailable):
         await harness.provider.deploy(instance_spec(harness, image=MISSING_IMAGE))
     assert await harness.provider.list_instances(harness.owner) == []
 
 
 @pytest.mark.remote
+@pytest.mark.requires("publish_ports")
 async def test_port_used_by_another_process_raises_port_taken(harness: ProviderHarness) -> None:
     port = await harness.hold_port()
     assert not await harness.provider.is_host_port_free(port)
@@ -152,6 +175,7 @@ async def test_port_used_by_another_process_raises_port_taken(harness: ProviderH
     assert await harness.provider.list_instances(harness.owner) == []
 
 
+@pytest.mark.requires("publish_ports")
 async def test_port_conflict_names_the_other_instance(harness: ProviderHarness) -> None:
     port = await harness.free_port()
     assert await harness.provider.is_host_port_free(port)
@@ -194,9 +218,7 @@ async def test_unreachable_provider_raises_in_every_call(harness: ProviderHarnes
     spec = instance_spec(harness, owner=harness.owner)
     calls = [
         provider.capacity(),
-        provider.ensure_image(spec.image),
         provider.deploy(spec),
-        provider.ensure_network(harness.app),
         provider.remove(spec.name, 1),
         provider.release(harness.app, 1),
         provider.list_managed_objects(harness.owner),
@@ -205,11 +227,15 @@ async def test_unreachable_provider_raises_in_every_call(harness: ProviderHarnes
         provider.inspect(spec.name),
         provider.list_instances(harness.owner),
         provider.probe(spec.name, HTTP),
+        provider.wait_ready(spec, "healthy"),
         provider.usage(harness.owner),
-        provider.is_host_port_free(20_000),
         _all_lines(provider, spec.name, LogQuery()),
         anext(provider.events(harness.owner)),
     ]
+    supported = provider.info.capabilities
+    calls += [provider.ensure_image(spec.image)] if supported.image_store else []
+    calls += [provider.ensure_network(harness.app)] if supported.app_networks else []
+    calls += [provider.is_host_port_free(20_000)] if supported.publish_ports else []
     for call in calls:
         with pytest.raises(ProviderUnavailable):
             await call
@@ -241,6 +267,15 @@ async def test_cancelled_deploy_can_be_removed_immediately(harness: ProviderHarn
 
 
 # Normal operation.
+
+
+async def test_implements_the_protocols_that_it_declares(harness: ProviderHarness) -> None:
+    await harness.provider.check_health()
+    supported = harness.provider.info.capabilities
+    protocols = [Provider, *(protocol for name, protocol in OPTIONAL_PROTOCOLS.items() if getattr(supported, name))]
+    methods = [name for protocol in protocols for name in vars(protocol) if not name.startswith("_")]
+    assert [name for name in methods if not hasattr(harness.provider, name)] == []
+    assert not supported.gateway or (supported.app_networks and supported.publish_ports)
 
 
 async def test_deploy_returns_running_instance(harness: ProviderHarness) -> None:
@@ -291,6 +326,7 @@ async def test_concurrent_removals_succeed(harness: ProviderHarness) -> None:
     assert await harness.provider.inspect(instance.name) is None
 
 
+@pytest.mark.requires("app_networks")
 async def test_gateway_hosts_resolve_to_network_addresses(harness: ProviderHarness) -> None:
     network = await harness.provider.ensure_network(harness.app, 2)
     first, second = network.addresses
@@ -309,11 +345,13 @@ async def test_gateway_hosts_resolve_to_network_addresses(harness: ProviderHarne
 
 
 @pytest.mark.remote
+@pytest.mark.requires("gateway")
 async def test_has_gateway_capability(harness: ProviderHarness) -> None:
     await harness.provider.check_health()
     assert harness.provider.info.capabilities.gateway
 
 
+@pytest.mark.requires("app_networks")
 async def test_deploy_creates_missing_gateway_address(harness: ProviderHarness) -> None:
     web = await harness.provider.deploy(instance_spec(harness, gateway_hosts={"clash": 2}))
     network = await harness.provider.ensure_network(harness.app, 3)
@@ -325,7 +363,7 @@ async def test_release_removes_network_and_only_the_named_volumes(harness: Provi
     instance = await harness.provider.deploy(
         instance_spec(harness, "db", volumes=volumes, gateway_hosts={"clash": 1, "another": 3})
     )
-    assert await harness.has_network()
+    assert await harness.has_network() or not harness.provider.info.capabilities.app_networks
     await harness.provider.remove(instance.name, 1)
     assert await harness.has_volume("db", "data")
     for _ in range(2):
@@ -372,15 +410,16 @@ async def test_lists_and_removes_managed_resources(harness: ProviderHarness) -> 
         "instance": (instance.name, harness.app, False),
         "volume": ("db/data", harness.app, False),
     }
-    assert (resources["network"].app, resources["network"].misnamed) == (harness.app, False)
     found = resources["instance"].instance
     assert found is not None
     assert (found.id, found.state, found.epoch, found.spec_hash) == (instance.id, "running", 3, instance.spec_hash)
     assert await harness.provider.list_managed_objects("nobody") == []
 
-    with pytest.raises(Conflict):
-        await harness.provider.remove_managed_object(resources["network"], 3)
-    for kind in ("instance", "volume", "network"):
+    if "network" in resources or harness.provider.info.capabilities.app_networks:
+        assert (resources["network"].app, resources["network"].misnamed) == (harness.app, False)
+        with pytest.raises(Conflict):
+            await harness.provider.remove_managed_object(resources["network"], 3)
+    for kind in (kind for kind in ("instance", "volume", "network") if kind in resources):
         with pytest.raises(StaleEpoch):
             await harness.provider.remove_managed_object(resources[kind], 2)
         for _ in range(2):
@@ -415,21 +454,45 @@ async def test_stop_keeps_the_instance(harness: ProviderHarness) -> None:
     assert not await harness.provider.stop(name)
 
 
+async def test_waits_for_each_condition(harness: ProviderHarness) -> None:
+    spec = instance_spec(harness, health=HTTP)
+    started = await harness.provider.deploy(spec)
+    assert await harness.provider.wait_ready(spec, "started") == started
+    assert (await harness.provider.wait_ready(spec, "healthy", started)).id == started.id
+    assert (await harness.provider.probe(spec.name, HTTP)).ready
+    completing = asyncio.create_task(harness.provider.wait_ready(spec, "completed"))
+    await harness.exit_instance(spec.name, 0)
+    assert (await asyncio.wait_for(completing, TIMEOUT_S)).exit_code == 0
+
+
+async def test_waiting_reports_failures_and_changes_nothing(harness: ProviderHarness) -> None:
+    spec = instance_spec(harness, health=HTTP.model_copy(update={"start_period_s": 0.1}))
+    with pytest.raises(InstanceExited, match="disappeared"):
+        await harness.provider.wait_ready(spec, "started")
+    await harness.provider.deploy(spec)
+    await harness.break_readiness(spec.name)
+    await _until_not_ready(harness, spec.name)
+    with pytest.raises(NotReady, match="did not become ready"):
+        await harness.provider.wait_ready(spec, "healthy")
+    await harness.exit_instance(spec.name, 143)
+    with pytest.raises(InstanceExited, match="code 143") as error:
+        await harness.provider.wait_ready(spec, "healthy")
+    assert (error.value.component, bool(error.value.hint)) == ("web", True)
+    assert (await harness.provider.inspect(spec.name)).state == "exited"
+
+
 async def test_probe_follows_readiness(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     await _until_ready(harness, instance.name)
     await harness.break_readiness(instance.name)
-
-    async def not_ready() -> bool:
-        return not (await harness.provider.probe(instance.name, HTTP)).ready
-
-    await eventually(not_ready, "not ready after the server stopped")
+    await _until_not_ready(harness, instance.name)
     assert (await harness.provider.probe(instance.name, HealthCheck(type="none"))).ready
     await harness.restore_readiness(instance.name)
     await _until_ready(harness, instance.name)
 
 
 @pytest.mark.remote
+@pytest.mark.requires("port_inspection")
 async def test_lists_listening_sockets(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     await _until_ready(harness, instance.name)
@@ -461,6 +524,7 @@ async def test_events_report_start_exit_and_removal(harness: ProviderHarness) ->
     assert subscriber.cancelled()
 
 
+@pytest.mark.requires("exec")
 async def test_execute_runs_command_in_instance(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     session = await harness.provider.execute(instance.name, ("echo", "a", "--b"))
@@ -473,6 +537,7 @@ async def test_execute_runs_command_in_instance(harness: ProviderHarness) -> Non
 
 
 @pytest.mark.remote
+@pytest.mark.requires("exec")
 async def test_execute_forwards_stdin(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     session = await harness.provider.execute(instance.name, ("cat",), stdin=True)
@@ -483,6 +548,7 @@ async def test_execute_forwards_stdin(harness: ProviderHarness) -> None:
 
 
 @pytest.mark.remote
+@pytest.mark.requires("exec")
 async def test_execute_delivers_all_input_before_closing_stdin(harness: ProviderHarness) -> None:
     instance, lines = await harness.provider.deploy(instance_spec(harness)), b"a line of a dump\n" * 200_000
     session = await harness.provider.execute(instance.name, ("cat",), stdin=True)
@@ -550,6 +616,7 @@ async def test_following_ends_when_cancelled(harness: ProviderHarness) -> None:
     assert (await harness.provider.inspect(instance.name)).state == "running"
 
 
+@pytest.mark.requires("image_store")
 async def test_loads_image_from_source(harness: ProviderHarness) -> None:
     image, source = await harness.missing_image()
     with pytest.raises(ImageUnavailable):
@@ -596,6 +663,13 @@ async def _until_ready(harness: ProviderHarness, name: str) -> None:
         return (await harness.provider.probe(name, HTTP)).ready
 
     await eventually(ready, f"{name} is ready")
+
+
+async def _until_not_ready(harness: ProviderHarness, name: str) -> None:
+    async def not_ready() -> bool:
+        return not (await harness.provider.probe(name, HTTP)).ready
+
+    await eventually(not_ready, f"{name} is not ready")
 
 
 async def _collect_events(harness: ProviderHarness, events: asyncio.Queue[ProviderEvent]) -> None:

@@ -1,4 +1,4 @@
-"""Operations of a superseded change that arrive after a newer change has started."""
+"""Operations of a superseded change, and operations on a provider without optional protocols."""
 
 from pathlib import Path
 from typing import Any
@@ -7,12 +7,14 @@ import pytest
 from temporalio.testing import ActivityEnvironment
 
 from activities.instances import InstanceActivities
-from iarnet.errors import StaleEpoch
+from iarnet.errors import ProviderRefused, StaleEpoch
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.component import HealthCheck
 from iarnet.models.plan import Operation
 from iarnet.models.traffic import AppNetwork, ServedPort
+from iarnet.providers.capabilities import require_exec
 from iarnet.providers.memory.provider import MemoryProvider
+from tests.contract.core_provider import CoreProvider
 from tests.contract.gateway_doubles import RecordingGateway, SingleItemRegistry, ignore_expected_events
 from tests.contract.store.builders import GIT, NAME, ManualClock, begin_input, lease, spec
 from tests.stores import new_store
@@ -55,4 +57,27 @@ async def test_stale_operations_do_not_affect_newer_deployment(tmp_path: Path) -
             await run(activity, old)
     assert gateway.admitted == {NAME}
     assert [service.port for service in gateway.services] == [80]
+    await store.aclose()
+
+
+async def test_core_protocol_suffices_to_run_an_instance(tmp_path: Path) -> None:
+    store = await new_store(tmp_path / "iarnet.db", ManualClock())
+    provider: Any = CoreProvider(MemoryProvider("box"))
+    registries: list[Any] = [SingleItemRegistry(each) for each in (provider, None, RecordingGateway())]
+    activities = InstanceActivities(store, registries[0], registries[1], registries[2], ignore_expected_events)
+    run = ActivityEnvironment().run
+    epoch = (await store.deployments.begin(begin_input(git=GIT))).epoch
+    await store.ledger.reserve([lease(NAME)], {"box": lease(NAME).resources})
+    wanted = spec(epoch=epoch, health=HealthCheck(type="tcp"))
+    await run(activities.pull_image, operation_input(epoch, "pull", image=wanted.image))
+    assert (await run(activities.deploy_instance, operation_input(epoch, "deploy", spec=wanted))).state == "running"
+    with pytest.raises(ProviderRefused, match="box does not support application networks"):
+        await run(
+            activities.serve_app, operation_input(epoch, "serve", serves=(ServedPort(component="web", port=80),))
+        )
+    with pytest.raises(ProviderRefused, match="box does not support running commands"):
+        require_exec(provider)
+    await run(activities.remove_instance, operation_input(epoch, "remove", instance=NAME))
+    await run(activities.release_provider, operation_input(epoch, "release"))
+    assert await provider.list_managed_objects(wanted.owner) == []
     await store.aclose()
