@@ -130,7 +130,7 @@ class NetworkPlan:
     def add_operations(self, operations: Sequence[Operation], kept: Sequence[KeptInstance]) -> tuple[Operation, ...]:
         """Add the operations that open and close listeners, and those that release the providers being vacated."""
         snapshot = self.request.snapshot
-        used = {each.provider_id for each in (*snapshot.actual, *snapshot.services)}
+        used = {i.provider_id for i in snapshot.actual} | {service.provider_id for service in snapshot.services}
         vacated = sorted((used & snapshot.active) - {*self.providers})
         port_diffs = {id: GatewayPortsDiff(snapshot.served_ports(id)) for id in vacated}
         port_diffs |= {id: self._add_admits(id, kept) for id in self.providers if id in snapshot.active}
