@@ -120,7 +120,8 @@ class ReconcileActivities:
             state = await self._observe(request)
             if request.delete_volume:
                 return ProviderDriftReport(provider_id=request.provider_id, findings=await self._delete_volume(state))
-            if not request.dry_run:
+            # By claiming a volume, a peer could make any application's component move to it.
+            if not request.dry_run and not state.provider.info.node_id:
                 await self._record_volumes(state)
             findings = detect_drift(
                 state.stored, list(state.resources.values()), remove_volumes=request.remove_volumes
@@ -210,7 +211,8 @@ class ReconcileActivities:
     async def _apps_with_volumes(self) -> set[str] | None:
         """Return the applications that have volumes, or None unless every provider is reachable."""
         local = self._providers.all()
-        if {state.info.id for state in await self._store.providers.list_states()} - {p.info.id for p in local}:
+        states = await self._store.providers.list_states()
+        if {state.info.id for state in states if not state.is_advertised} - {p.info.id for p in local}:
             return None
         try:
             found = [await provider.list_managed_objects(self._owner) for provider in local]

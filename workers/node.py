@@ -65,7 +65,7 @@ from workers import pools
 from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import format_docs_url, run_api_server
-from workers.process.grpc_server import GrpcServers, run_grpc_server
+from workers.process.grpc_server import GrpcServers, run_grpc_server, run_in_background
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
     ensure_gossip,
@@ -79,6 +79,7 @@ from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.gateways import NodeGateways, open_node_gateways
+from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
@@ -122,6 +123,7 @@ class NodeAdapters:
     sharing: NodeSharing
     peer_calls: NodePeerCalls
     peer_methods: PeerMethods
+    peer_providers: PeerProviderSupervisor
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -187,14 +189,19 @@ async def _start_grpc_services(
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
     adapters.sharing.allows_remote_access = lambda: service.membership.allow_remote_access
+    service.on_membership_change = adapters.peer_providers.refresh
+    following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
+    await stack.enter_async_context(run_in_background(following, "providers of peers"))
     return service
 
 
 def _create_network(
     settings: Settings, adapters: NodeAdapters, servers: GrpcServers
 ) -> AbstractAsyncContextManager["NetworkService"]:
+    from iarnet.providers.peer.dispatcher import register_provider_methods
     from workers.wiring.network import open_network
 
+    register_provider_methods(adapters.peer_methods, adapters.sharing.scopes)
     return open_network(settings, adapters.store, servers, utc_now, adapters.peer_calls, adapters.peer_methods)
 
 
@@ -239,6 +246,8 @@ async def _start_workers(
     for provider in extra_providers:
         await supervisor.attach_existing(provider)
     await stack.enter_async_context(supervisor.supervise())
+    if role == "node":
+        await stack.enter_async_context(adapters.peer_providers.supervise(client))
     activities = _create_activities(settings, adapters, watch_activities, client)
     build = settings.temporal.build_id
     pool = pools.create_workers(client, settings.node_name, activities, adapters.secrets, build)
@@ -325,14 +334,28 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     stack.push_async_callback(providers.aclose)
     remote_gateways = RemoteGateways(settings, store, secrets)
     stack.push_async_callback(remote_gateways.aclose)
+    monitors = ProviderMonitorRegistry(
+        lambda provider: _create_monitor(settings, store, owner, node_gateways, providers, sharing, provider)
+    )
+    peer_providers = PeerProviderSupervisor(
+        node=settings.node_name,
+        owner=owner,
+        local_provider_id=node_mode.get_local_provider_id(settings),
+        store=store,
+        providers=providers,
+        monitors=monitors,
+        calls=peer_calls,
+        secrets=secrets,
+        clock=utc_now,
+        shares_store=settings.shares_store,
+    )
     node_gateways = await stack.enter_async_context(
-        open_node_gateways(settings, store, secrets, remote_gateways.list_gateways)
+        open_node_gateways(
+            settings, store, secrets, lambda: {**remote_gateways.list_gateways(), **peer_providers.list_gateways()}
+        )
     )
     sharing = NodeSharing(settings, store, secrets, providers, owner, utc_now)
     stack.push_async_callback(sharing.aclose)
-    monitors = ProviderMonitorRegistry(
-        partial(_create_monitor, settings, store, owner, node_gateways, providers, sharing)
-    )
     stack.push_async_callback(monitors.aclose)
     builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
@@ -350,6 +373,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         sharing,
         peer_calls,
         peer_methods,
+        peer_providers,
     )
 
 

@@ -68,9 +68,9 @@ async def reconcile_providers(
 
 
 async def _select_providers(rows: ProviderRepository, provider_id: str) -> list[ProviderState]:
-    """Return the specified provider, or all if `provider_id` is empty. Raises `NotFound`."""
+    """Return the specified provider, or all that are in use if `provider_id` is empty. Raises `NotFound`."""
     states = await rows.list_states()
-    found = [state for state in states if provider_id in ("", state.info.id)]
+    found = [state for state in states if state.info.id == provider_id or not (provider_id or state.is_advertised)]
     if provider_id and not found:
         hint = "List providers with `iarnet providers ls`."
         raise NotFound(f"Provider {provider_id!r} not found.", where=provider_id, hint=hint)

@@ -40,7 +40,7 @@ class VolumeView(Value):
 async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool = True) -> list[VolumeView]:
     """Return the volumes of `app`, or all, sorted by name and provider. Sizes need `measure`."""
     store = context.store
-    active = [state.info.id for state in await store.providers.list_states() if state.status == "active"]
+    active = [s.info.id for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
     sizes: dict[tuple[str, str, str], int | None] = {
         (record.app, record.key, record.provider_id): None for record in await store.volumes.list()
     }

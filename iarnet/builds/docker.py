@@ -34,7 +34,7 @@ from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_exc
 from iarnet.builds.image_resolution import ImageResolver
 from iarnet.builds.image_tags import downloads_image_name, hash_build_inputs, image_name
 from iarnet.docker_engine.client import connect_docker_engine
-from iarnet.docker_engine.image_ownership import APP_LABEL
+from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
@@ -141,6 +141,10 @@ class DockerBuilder:
     async def has_image(self, image: str) -> bool:
         """Return whether the build engine has the image."""
         return await self._inspect(image) is not None
+
+    async def get_image_id(self, image: str) -> str:
+        """Return the image's ID on the build engine, or "" if it is missing."""
+        return str((await self._inspect(image) or {}).get("Id", ""))
 
     async def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing."""
@@ -343,4 +347,5 @@ def _list_image_names(client: Any, app: str) -> list[str]:
     names = []
     for image in client.images(filters={"label": f"{APP_LABEL}={app}"}):
         names += [tag for tag in image.get("RepoTags") or [] if tag != "<none>:<none>"] or [image["Id"]]
-    return names
+    # A member's application may have the same name.
+    return [name for name in names if not name.startswith(BORROWED_IMAGE_PREFIX)]

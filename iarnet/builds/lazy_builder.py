@@ -36,6 +36,10 @@ class LazyImageBuilder:
         """Return whether there is an engine and it has the image."""
         return await self._builder.has_image(image)
 
+    async def get_image_id(self, image: str) -> str:
+        """Return the image's ID, or "" if there is no engine or it lacks the image."""
+        return await self._builder.get_image_id(image) if isinstance(self._builder, DockerBuilder) else ""
+
     def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image from the engine as a `docker save` archive."""
         return self._builder.export_image(image)

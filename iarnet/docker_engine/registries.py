@@ -57,18 +57,18 @@ async def require_allowed_registry(image: str, allowlist: HostAllowlist) -> None
         ) from error
 
 
-async def pull_image(engine: DockerEngineClient, image: str, platform: str = "") -> None:
-    """Pull an image with the credentials of `docker login`. Raises `ProviderError` or `NotFound`."""
-    async with aclosing(engine.stream(lambda c: _start_pull(c, image, platform))) as progress:
+async def pull_image(engine: DockerEngineClient, image: str, platform: str = "", *, anonymous: bool = False) -> None:
+    """Pull an image, as the user of `docker login` unless `anonymous`. Raises `ProviderError` or `NotFound`."""
+    async with aclosing(engine.stream(lambda c: _start_pull(c, image, platform, anonymous=anonymous))) as progress:
         async for step in progress:
             if "error" in step:
                 raise ProviderError(str(step["error"]))
 
 
-def _start_pull(client: docker.APIClient, image: str, platform: str) -> BlockingStream[Any]:
+def _start_pull(client: docker.APIClient, image: str, platform: str, *, anonymous: bool) -> BlockingStream[Any]:
     repository, tag = parse_repository_tag(image)
     registry, _ = resolve_repository_name(repository)
-    credentials = get_config_header(client, registry)
+    credentials = None if anonymous else get_config_header(client, registry)
     headers = {"X-Registry-Auth": credentials} if credentials else {}
     parameters = {"fromImage": repository, "tag": tag or "latest", "platform": platform or None}
     return open_engine_stream(

@@ -9,6 +9,14 @@ from iarnet.models.component import BuildSpec
 
 _LOCALLY_BUILT = re.compile(r"(?:(?:index\.)?docker\.io/)?iarnet/[a-z0-9-]+:[0-9a-f]{16}")
 
+IMAGE_NAME_PATTERN = r"^[A-Za-z0-9][A-Za-z0-9_.:@-]*(/[A-Za-z0-9][A-Za-z0-9_.:@-]*)*$"
+"""Accepts every valid image name, but no `..` or `?`, which would change the meaning of an Engine API URL."""
+
+
+def is_image_name(image: str) -> bool:
+    """Return whether an untrusted image name is safe to pass to an engine."""
+    return re.fullmatch(IMAGE_NAME_PATTERN, image) is not None
+
 
 def is_locally_built(image: str) -> bool:
     """Return whether an image has the name of a node's build (`iarnet/{app}:{16 hex digits}`).

@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from iarnet.models.base import Timestamp, Value
-from iarnet.models.provider import ProviderStatus
+from iarnet.models.provider import ProviderCapabilities, ProviderStatus
 from iarnet.models.resources import Resources
 
 PROTOCOL_VERSION = 1
@@ -55,6 +55,7 @@ class AdvertisedProvider(Value):
     status: ProviderStatus = "active"
     architecture: _Text = ""
     labels: Annotated[dict[_Text, _Text], Field(max_length=32)] = {}
+    capabilities: ProviderCapabilities = ProviderCapabilities()
     total: Resources = Resources()
     available: Resources = Resources()
 

@@ -42,7 +42,7 @@ class PeerChangeBatch(Value):
 
 
 class DiscoveredProvider(Value):
-    """A provider of another node. Nothing is scheduled on it.
+    """A provider of another node. Those of members are also placement candidates, with a `ProviderState`.
 
     `status` is `unverified` if no member signed the description, `suspect` while its node is not known to be alive,
     and otherwise what its node reports.

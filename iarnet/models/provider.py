@@ -57,6 +57,7 @@ class ProviderInfo(Value):
     Attributes:
         home: The node that is connected to it; its activities run on that node's task queue.
         node_id: For a peer's provider, the ID of that peer. Empty otherwise.
+        remote_id: For a peer's provider, its ID on that peer. Empty otherwise.
         region: The region of the node that owns it, if one is configured.
         trusted_with_secrets: Whether instances that use secrets may run on it.
     """
@@ -69,6 +70,7 @@ class ProviderInfo(Value):
     port: int = 0
     home: str = ""
     node_id: str = ""
+    remote_id: str = ""
     region: str = ""
     trusted_with_secrets: bool = True
     architecture: str = "amd64"
@@ -113,7 +115,8 @@ class ProviderState(Value):
     """The last observed state of a provider, which is the input to placement.
 
     `capacity` is the share that applications may use, after `limits` and the system reserve. `reserved` is the sum of
-    its leases. `managed_usage` is the measured usage of the instances that IARNet manages.
+    its leases. `managed_usage` is the measured usage of the instances that IARNet manages. With `is_advertised`, the
+    state comes from gossip: the provider is a peer's, this node has nothing on it, and nothing monitors it.
     """
 
     info: ProviderInfo
@@ -124,6 +127,7 @@ class ProviderState(Value):
     managed_usage: Resources = Resources()
     health: ProviderHealth
     seen_at: Timestamp
+    is_advertised: bool = False
 
 
 class ProviderEvent(Value):

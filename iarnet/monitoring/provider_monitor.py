@@ -119,6 +119,13 @@ class ProviderMonitor:
             await self._measure_capacity()
         await self._save_health(health)
 
+    async def report_unreachable(self, health: ProviderHealth) -> None:
+        """Store and publish that the provider is unreachable, without waiting for the grace period."""
+        if self._status != "unreachable":
+            await self._save_state("unreachable", health)
+            self._status = "unreachable"
+            await self._publish(status="unreachable")
+
     async def follow(self, cursor: int) -> AsyncIterator[ProviderEventBatch]:
         """Yield the batches after `cursor`, then new ones, until the monitor is closed.
 
@@ -178,11 +185,18 @@ class ProviderMonitor:
 
     async def _consume_events(self) -> None:
         async for event in self.provider.events(self._owner):
+            if self.provider.info.node_id and not await self._is_recorded(event.instance):
+                continue
             if event.instance.name in self._buffered_events:
                 self._buffered_events[event.instance.name].append(event)
                 self._prober.update_instance(event.instance)
             else:
                 await self._dispatch(event)
+
+    async def _is_recorded(self, instance: Instance) -> bool:
+        """Return whether this node put the instance there. A peer could invent events for any application."""
+        rows = await self._store.instances.list(provider_id=self.provider.info.id, names={instance.name})
+        return any(row.app == instance.app for row in rows)
 
     async def _dispatch(self, event: ProviderEvent) -> None:
         """Redirect traffic first, then notify the watches. Neither waits for the store."""
@@ -242,9 +256,7 @@ class ProviderMonitor:
             if health.reachable:
                 return
             if time.monotonic() > deadline and self._status != "unreachable":
-                await self._save_state("unreachable", health)
-                self._status = "unreachable"
-                await self._publish(status="unreachable")
+                await self.report_unreachable(health)
             await asyncio.sleep(_RECONNECT_INTERVAL_S)
 
     async def _save_health(self, health: ProviderHealth) -> None:

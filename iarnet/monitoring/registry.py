@@ -8,7 +8,7 @@ import structlog
 
 from iarnet.errors import IarnetError
 from iarnet.models.activity_io import ProviderEventBatch
-from iarnet.models.provider import ProviderEventKind
+from iarnet.models.provider import ProviderEventKind, ProviderHealth
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.providers.base import Provider
 
@@ -48,6 +48,11 @@ class ProviderMonitorRegistry:
         """Stop all monitors."""
         for provider_id in list(self._tasks):
             await self.remove(provider_id)
+
+    async def report_unreachable(self, provider_id: str, health: ProviderHealth) -> None:
+        """Report a provider as unreachable at once, if it has a monitor."""
+        if monitor := self._monitors.get(provider_id):
+            await monitor.report_unreachable(health)
 
     def expect_events(
         self, provider_id: str, instance: str, expected: Collection[ProviderEventKind]

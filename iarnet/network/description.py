@@ -54,7 +54,8 @@ async def describe_node(
     Raises:
         StoreUnavailable: The database does not respond.
     """
-    states = [state for state in await store.providers.list_states() if state.info.home == settings.node_name]
+    known = await store.providers.list_states()
+    states = [state for state in known if state.info.home == settings.node_name and state.info.origin != "discovered"]
     allocations = sum([len(await store.ledger.list_leases(state.info.id)) for state in states])
     memory, cores = psutil.virtual_memory(), psutil.cpu_count() or 1
     last = previous.load if previous else None
@@ -152,6 +153,7 @@ def _advertise_provider(state: ProviderState, node_host: str, last: Resources | 
         status=state.status,
         architecture=info.architecture[:_MAX_TEXT_LENGTH],
         labels=dict(islice(labels, _MAX_LABELS)),
+        capabilities=info.capabilities,
         total=total,
         # GPUs are reserved, not measured, so their number does not fluctuate.
         available=Resources(**available, gpu_millis=free.gpu_millis),

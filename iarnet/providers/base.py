@@ -8,7 +8,7 @@ The contract tests in `tests/contract/` run against every implementation.
 
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import IO, Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.edge import DependencyCondition
@@ -38,6 +38,28 @@ class ImageSource(Protocol):
 
     def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image as a `docker save` archive."""
+        ...
+
+
+@runtime_checkable
+class IdentifiedImageSource(ImageSource, Protocol):
+    """An image source that knows the IDs of its images, so that an image which is present needs no export."""
+
+    async def get_image_id(self, image: str) -> str:
+        """Return the image's ID as `sha256:HEX`, or "" if it is unknown."""
+        ...
+
+
+@runtime_checkable
+class LayerSource(IdentifiedImageSource, Protocol):
+    """A source of one image that sends only the layers which a provider asks for."""
+
+    async def read_config(self) -> bytes:
+        """Return the image's configuration, which is untrusted."""
+        ...
+
+    async def download_layer(self, index: int, digest: str, file: IO[bytes]) -> None:
+        """Append an uncompressed layer to `file`. Raises `ImageUnavailable` unless its content has this digest."""
         ...
 
 

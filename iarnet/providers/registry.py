@@ -2,7 +2,7 @@
 
 import asyncio
 import tempfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -17,11 +17,15 @@ class ProviderRegistry:
     """Creates and holds a node's providers. Implements `Providers`.
 
     `owner` labels everything that the providers create. Credential files are deleted when their provider is removed.
+
+    Attributes:
+        connect_discovered: Called with an unknown ID. It adds the provider if a peer offers one with that ID.
     """
 
     def __init__(
         self, *, node: str, owner: str, secrets: SecretReader, docker: DockerOptions = DockerOptions()
     ) -> None:
+        self.connect_discovered: Callable[[str], None] = lambda provider_id: None
         self._node = node
         self._local_id = docker.local_id
         self._docker = DockerProviderFactory(owner, secrets, docker)
@@ -32,6 +36,8 @@ class ProviderRegistry:
 
     def get(self, provider_id: str) -> Provider:
         """Return the provider with this ID. Raises `NotFound`, which lists the known IDs."""
+        if provider_id not in self._providers:
+            self.connect_discovered(provider_id)
         if provider_id not in self._providers:
             known = ", ".join(sorted(self._providers)) or "none"
             raise NotFound(

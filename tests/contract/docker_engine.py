@@ -15,6 +15,7 @@ from typing import Any
 import docker
 import docker.errors
 
+from iarnet.providers.docker.borrowed_images import name_borrower_repository
 from iarnet.providers.docker.container_spec import OWNER_LABEL
 from tests.conftest import skip_missing
 
@@ -154,3 +155,12 @@ def _remove_network(client: docker.APIClient, id: str) -> None:
         # Engine 20.10 sometimes counts endpoints that no longer exist. Real ones are a bug in the test.
         if client.inspect_network(id)["Containers"]:
             raise
+
+
+def remove_borrowed_images(client: docker.APIClient, owner: str) -> None:
+    """Remove the tags of the borrower with this owner label."""
+    repository = name_borrower_repository(owner)
+    for image in client.images(repository):
+        for tag in image["RepoTags"]:
+            if tag.startswith(repository):
+                client.remove_image(tag, force=True)

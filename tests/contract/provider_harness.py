@@ -23,7 +23,14 @@ from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.core_provider import CoreProvider
-from tests.contract.docker_engine import IMAGE, engine_url, exec_output, sweep, sweeping_client
+from tests.contract.docker_engine import (
+    IMAGE,
+    engine_url,
+    exec_output,
+    remove_borrowed_images,
+    sweep,
+    sweeping_client,
+)
 from tests.contract.engine_access import EngineAccess
 
 TIMEOUT_S = 20.0
@@ -240,8 +247,15 @@ class DockerHarness:
     """The harness for Docker. The provider connects through `access`; `client` is a separate connection."""
 
     def __init__(
-        self, url: str, client: docker.APIClient, owner: str, app: str, access: EngineAccess | None = None
+        self,
+        url: str,
+        client: docker.APIClient,
+        owner: str,
+        app: str,
+        access: EngineAccess | None = None,
+        shared_images: tuple[str, ...] | None = None,
     ) -> None:
+        self._shared_images = shared_images
         self.url = url
         self._access = access or EngineAccess(
             lambda: DockerEngineConnection(url), lambda: DockerEngineConnection("unix:///nonexistent/docker.sock")
@@ -265,7 +279,13 @@ class DockerHarness:
     ) -> DockerProvider:
         info = ProviderInfo(id="docker-under-test", name="Docker", type="docker")
         provider = DockerProvider(
-            info, connection, owner=self.owner, secrets=PlainSecrets(), gateway=True, gateway_image=gateway_image
+            info,
+            connection,
+            owner=self.owner,
+            secrets=PlainSecrets(),
+            gateway=True,
+            gateway_image=gateway_image,
+            shared_images=self._shared_images,
         )
         self.providers.append(provider)
         return provider
@@ -348,6 +368,8 @@ class DockerHarness:
         for listener in self._sockets:
             listener.close()
         await self._call(sweep, self.client, self.owner)
+        if self._shared_images is not None:
+            await self._call(remove_borrowed_images, self.client, self.owner)
         for tag in self.image_tags:
             if await self._call(self.client.images, tag):
                 await self._call(self.client.remove_image, tag)
@@ -371,10 +393,12 @@ class DockerHarness:
 
 
 @asynccontextmanager
-async def docker_harness(access: EngineAccess | None = None) -> AsyncIterator[DockerHarness]:
+async def docker_harness(
+    access: EngineAccess | None = None, shared_images: tuple[str, ...] | None = None
+) -> AsyncIterator[DockerHarness]:
     """Yield a harness with a unique owner and application, and remove their resources afterwards."""
     run, url = uuid.uuid4().hex[:8], engine_url()
     with sweeping_client(url, f"test-{run}") as client:
-        harness = DockerHarness(url, client, f"test-{run}", f"t{run}", access)
+        harness = DockerHarness(url, client, f"test-{run}", f"t{run}", access, shared_images)
         yield harness
         await harness.aclose()

@@ -32,6 +32,7 @@ from iarnet.providers.exec_result import collect_exec_result
 from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
 from tests.contract.engine_access import EngineAccess, open_engine_access
+from tests.contract.peer_harness import peer_harness
 from tests.contract.provider_harness import (
     PORT,
     TIMEOUT_S,
@@ -58,12 +59,13 @@ LIMITED_HARNESSES = {"core": CORE_CAPABILITIES}
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Run each test in memory and on Docker; also over TLS and SSH if it is marked `remote` or the run is deep."""
+    """Run each test in memory and on Docker, directly and through a peer; over TLS and SSH if `remote` or deep."""
     if "harness" not in metafunc.fixturenames:
         return
     all_transports = DEEP or metafunc.definition.get_closest_marker("remote")
     marks = [pytest.mark.docker]
     params: list[Any] = ["memory", pytest.param("docker", marks=marks)]
+    params += ["peer-memory", pytest.param("peer-docker", marks=[*marks, pytest.mark.slow])]
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
     required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
@@ -97,6 +99,10 @@ async def harness(
         return
     if request.param == "core":
         yield CoreHarness("test", "shop")
+        return
+    if request.param.startswith("peer-"):
+        async with peer_harness(request.param.removeprefix("peer-")) as through_peer:
+            yield through_peer
         return
     async with docker_harness(await open_access(request.param)) as instance:
         yield instance
@@ -348,7 +354,7 @@ async def test_gateway_hosts_resolve_to_network_addresses(harness: ProviderHarne
 @pytest.mark.requires("gateway")
 async def test_has_gateway_capability(harness: ProviderHarness) -> None:
     await harness.provider.check_health()
-    assert harness.provider.info.capabilities.gateway
+    assert harness.provider.info.capabilities.gateway is (harness.provider.info.type != "peer")
 
 
 @pytest.mark.requires("app_networks")

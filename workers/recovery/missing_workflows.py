@@ -50,6 +50,15 @@ async def ensure_provider_watch(client: Client, info: ProviderInfo, *, added: bo
         await watch.signal("set_home_node", info.home)
 
 
+async def end_provider_watch(client: Client, provider_id: str) -> None:
+    """End a provider's watch if it is running."""
+    try:
+        await client.get_workflow_handle(f"provider.{provider_id}").signal("end")
+    except RPCError as error:
+        if error.status != RPCStatusCode.NOT_FOUND:
+            raise
+
+
 async def ensure_gossip(
     client: Client, node: str, open_runs: Sequence[WorkflowExecution] = (), *, is_only_node: bool = False
 ) -> None:

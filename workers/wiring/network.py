@@ -6,7 +6,7 @@ gRPC is imported in the background, through `workers.wiring.network_modes`, so t
 import asyncio
 import random
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from datetime import datetime
 from typing import TYPE_CHECKING
@@ -73,6 +73,7 @@ class NetworkService:
     Attributes:
         membership: The node's identity and membership.
         advertised_address: The peer address that other nodes dial, or empty.
+        on_membership_change: Awaited before a change of the membership or its lists is reported as in effect.
     """
 
     def __init__(
@@ -88,6 +89,7 @@ class NetworkService:
     ) -> None:
         self.membership = membership
         self.advertised_address = ""
+        self.on_membership_change: Callable[[], Awaitable[None]] | None = None
         self._settings = settings
         self._store = store
         self._sink = sink
@@ -160,6 +162,9 @@ class NetworkService:
         if self._member_mode:
             self._member_mode.engine.refresh_credentials()
         await self._wait_for_refresh()
+        if self.on_membership_change:
+            with suppress(StoreUnavailable):  # it also runs periodically
+                await self.on_membership_change()
 
     async def probe_address(self, address: str) -> None:
         """Open and close a link. Raises like `Dialer.dial`."""

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 
 import structlog
 from temporalio.client import Client
-from temporalio.service import RPCError, RPCStatusCode
+from temporalio.service import RPCError
 
 from iarnet.builds.lazy_builder import LazyImageBuilder
-from iarnet.errors import Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import Capacity, Resources
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -22,7 +22,7 @@ from iarnet.providers.base import Provider
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
-from workers.recovery.missing_workflows import ensure_provider_watch
+from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
 from workers.wiring.remote_gateways import RemoteGateways
 
 _SYNC_INTERVAL_S = 2.0
@@ -88,6 +88,8 @@ class ProviderSupervisor:
             raise InvalidInput(
                 f"{self.local_provider_id} is this node's local Docker engine.", where="id", hint="Choose another ID."
             )
+        if any(s.info.node_id and s.info.id == registration.id for s in await self.store.providers.list_states()):
+            raise AlreadyExists(f"{registration.id} is a peer's provider.", where="id", hint="Choose another ID.")
         async with self._lock:
             provider = await self.providers.register(registration)
             try:
@@ -113,7 +115,7 @@ class ProviderSupervisor:
         async with self._lock:
             await self._require_registered(provider_id)
             await self._delete_instance_records(provider_id)
-            await self._end_watch(provider_id)
+            await end_provider_watch(self.client, provider_id)
             await self._detach(provider_id)
             await self.store.providers.unregister(provider_id)
 
@@ -193,7 +195,11 @@ class ProviderSupervisor:
         async with self._lock:
             registered = {r.id for r in await self.store.providers.list_registrations()}
             for provider in self.providers.all():
-                if provider.info.origin != "internal" and provider.info.id not in registered:
+                if (
+                    provider.info.origin != "internal"
+                    and not provider.info.node_id
+                    and provider.info.id not in registered
+                ):
                     await self._detach(provider.info.id)
                     await self.store.providers.unregister(provider.info.id)
 
@@ -290,13 +296,6 @@ class ProviderSupervisor:
         states = await self.store.providers.list_states()
         known = next((s for s in states if s.info.id == provider_id), None)
         return bool(known and known.status == "active" and not is_provider_stale(known, self.clock()))
-
-    async def _end_watch(self, provider_id: str) -> None:
-        try:
-            await self.client.get_workflow_handle(f"provider.{provider_id}").signal("end")
-        except RPCError as error:
-            if error.status != RPCStatusCode.NOT_FOUND:
-                raise
 
 
 async def _require_reachable(provider: Provider) -> ProviderHealth:

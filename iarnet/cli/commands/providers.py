@@ -24,7 +24,8 @@ _ProviderArgument = Annotated[str, typer.Argument(metavar="ID", help="Provider I
 def list_providers(ctx: typer.Context) -> None:
     """List providers and their reserved and free capacity.
 
-    The providers of peers are listed as NODE/PROVIDER.
+    The first column is the ID to use in placement constraints. Providers of peers that cannot be used are listed as
+    NODE/PROVIDER.
     """
     session = get_session(ctx)
     found = session.client.get("providers")
@@ -37,7 +38,10 @@ def list_providers(ctx: typer.Context) -> None:
         for r in found["registrations"]
         if r["id"] not in seen
     ]
-    rows += map(_format_discovered_row, found["discovered"])
+    usable = {(state["info"]["node_id"], state["info"]["remote_id"]) for state in found["providers"]}
+    rows += [
+        _format_discovered_row(d) for d in found["discovered"] if (d["node_id"], d["provider"]["id"]) not in usable
+    ]
     columns = ("provider", "type", "status", "host", "cores free", "memory free", "reserved", "problem")
     return session.output.print_table(columns, rows)
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
 from iarnet.models.listen_address import select_listen_address
@@ -23,6 +24,7 @@ EPOCH_LABEL = "iarnet.epoch"
 SPEC_LABEL = "iarnet.spec"
 PORTS_LABEL = "iarnet.ports"
 VOLUMES_LABEL = "iarnet.volumes"
+IMAGE_LABEL = "iarnet.image"
 
 INTERNAL_DIRECTORY = "/.iarnet"
 """The directory in a container below which volumes are mounted that the program does not use."""
@@ -172,7 +174,7 @@ def instance_from_container(container: dict[str, Any], provider_id: str) -> Inst
         **_identity(container_labels, provider_id),
         id=container["Id"],
         state=instance_state,
-        image=container["Config"]["Image"],
+        image=_name_image(container["Config"]["Image"], container_labels),
         address=network.get("IPAddress") or None,
         bridge=bridge_name(network["NetworkID"]) if network.get("IPAddress") else "",
         ports=_ports(container_labels.get(PORTS_LABEL, ""), container["HostConfig"].get("PortBindings") or {}),
@@ -197,7 +199,7 @@ def instance_from_labels(attributes: dict[str, str], provider_id: str, *, id: st
         **_identity(attributes, provider_id),
         id=id,
         state=state,
-        image=attributes.get("image", ""),
+        image=_name_image(attributes.get("image", ""), attributes),
         exit_code=None if code is None else int(code),
     )
 
@@ -312,6 +314,11 @@ def _runtime_options(options: ContainerOptions) -> dict[str, Any]:
 def _gpu_requests(millis: int) -> list[dict[str, Any]]:
     count = -(-millis // 1000)
     return [{"Driver": "nvidia", "Count": count, "Capabilities": [["gpu"]]}] if count else []
+
+
+def _name_image(reference: str, container_labels: dict[str, str]) -> str:
+    """Return the image as the spec names it. A borrower's image has another tag on the engine."""
+    return container_labels.get(IMAGE_LABEL, reference) if reference.startswith(BORROWED_IMAGE_PREFIX) else reference
 
 
 def _identity(container_labels: dict[str, str], provider_id: str) -> dict[str, Any]:

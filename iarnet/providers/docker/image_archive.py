@@ -6,8 +6,11 @@ Format: https://github.com/moby/docker-image-spec/blob/main/v1.2.md#combined-ima
 import hashlib
 import json
 import posixpath
+import re
 import tarfile
+import zlib
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import IO, Any
 
@@ -16,7 +19,11 @@ from iarnet.errors import ImageUnavailable
 TRANSFER_LABEL = "iarnet.carried"
 """The label of intermediate images that exist only during a transfer."""
 
+DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
+
 _CHUNK = 1 << 20
+_MAX_LAYERS = 256
+_GZIP_MAGIC = b"\x1f\x8b"
 _BLOCK = tarfile.BLOCKSIZE
 
 
@@ -26,38 +33,57 @@ class _Extent:
     size: int
 
 
-class ImageArchive:
-    """A `docker save` archive of one image. The file must stay open; closing it aborts any read in progress."""
+class LayeredImage:
+    """An image whose layers are in a file, as far as they have been appended. Closing it aborts any read in progress.
 
-    def __init__(self, archive: IO[bytes]) -> None:
-        """Read the manifest. Blocks. Raises `ImageUnavailable` unless the archive holds exactly one image."""
+    Attributes:
+        config: The image's configuration.
+        digests: The digests of the uncompressed layers, from the bottom.
+
+    Raises:
+        ImageUnavailable: The configuration is invalid.
+    """
+
+    def __init__(self, archive: IO[bytes], config: bytes, tags: Sequence[str] | None) -> None:
+        self.config = config
         self._archive = archive
-        archive.seek(0)
+        self._tags = tags
+        self._layers: dict[int, _Extent] = {}
         try:
-            with tarfile.open(fileobj=archive, mode="r:") as members:
-                (manifest,) = json.loads(_read_member(members, "manifest.json"))
-                self._config = _read_member(members, manifest["Config"])
-                self._layers = [_locate_layer(members, name) for name in manifest["Layers"]]
-            self._tags = manifest["RepoTags"]
-            self._parsed_config: dict[str, Any] = json.loads(self._config)
-            self._digests: list[str] = self._parsed_config["rootfs"]["diff_ids"]
-        except (tarfile.TarError, KeyError, ValueError, TypeError) as error:
+            self._parsed_config: dict[str, Any] = json.loads(config)
+            self.digests: list[str] = self._parsed_config["rootfs"]["diff_ids"]
+            if not isinstance(self.digests, list) or not all(map(DIGEST.fullmatch, self.digests)):
+                raise ValueError("a layer has no SHA-256 digest")
+            if len(self.digests) > _MAX_LAYERS:
+                raise ValueError(f"it has more than {_MAX_LAYERS} layers")
+        except (KeyError, ValueError, TypeError, RecursionError) as error:
             raise ImageUnavailable(
-                f"The exported image archive is invalid: {error}", hint="Rebuild the image."
+                f"The image's configuration is invalid: {error}", hint="Rebuild the image."
             ) from error
+
+    @contextmanager
+    def append_layer(self, index: int) -> Iterator[None]:
+        """Record what the block writes to the file as a layer."""
+        offset = self._archive.seek(0, 2)
+        yield
+        self._layers[index] = _Extent(offset, self._archive.tell() - offset)
+
+    def has_layer(self, index: int) -> bool:
+        """Return whether the file holds a layer."""
+        return index in self._layers
 
     @property
     def layer_count(self) -> int:
         """The number of layers."""
-        return len(self._layers)
+        return len(self.digests)
 
     def partial_image_id(self, depth: int) -> str:
         """Return the image ID that an engine assigns to the partial image with `depth` layers."""
         return f"sha256:{hashlib.sha256(self._partial_config(depth)).hexdigest()}"
 
-    def read_all(self) -> Iterator[bytes]:
-        """Stream the original archive."""
-        return _read_extent(self._archive, _Extent(0, self._archive.seek(0, 2)))
+    def read_complete(self) -> Iterator[bytes]:
+        """Stream an archive of the image with all its layers."""
+        return self._read_archive(self.layer_count, range(self.layer_count))
 
     def read_partial(self, depth: int, *, include_layer: bool) -> Iterator[bytes]:
         """Stream the archive of an image that consists of the first `depth` layers.
@@ -65,6 +91,9 @@ class ImageArchive:
         The archive contains the data of only the last of these layers, or of none without `include_layer`. With all
         layers it describes the original image; with fewer, an untagged image with a deterministic ID.
         """
+        return self._read_archive(depth, [depth - 1] if include_layer else [])
+
+    def _read_archive(self, depth: int, included: Sequence[int]) -> Iterator[bytes]:
         config, last = self._partial_config(depth), depth == self.layer_count
         manifest = [
             {
@@ -75,21 +104,57 @@ class ImageArchive:
         ]
         yield from _tar_member("manifest.json", json.dumps(manifest).encode())
         yield from _tar_member("config.json", config)
-        if include_layer:
-            extent = self._layers[depth - 1]
-            yield _header(f"{depth - 1}.tar", extent.size)
+        for index in included:
+            extent = self._layers[index]
+            yield _header(f"{index}.tar", extent.size)
             yield from _read_extent(self._archive, extent)
             yield _padding(extent.size)
         yield bytes(2 * _BLOCK)
 
     def _partial_config(self, depth: int) -> bytes:
         if depth == self.layer_count:
-            return self._config
+            return self.config
         platform = {
             key: self._parsed_config[key] for key in ("architecture", "os", "variant") if key in self._parsed_config
         }
-        layers = {"type": "layers", "diff_ids": self._digests[:depth]}
+        layers = {"type": "layers", "diff_ids": self.digests[:depth]}
         return json.dumps(platform | {"config": {"Labels": {TRANSFER_LABEL: "true"}}, "rootfs": layers}).encode()
+
+
+class ImageArchive(LayeredImage):
+    """A `docker save` archive of one image."""
+
+    def __init__(self, archive: IO[bytes]) -> None:
+        """Read the manifest. Blocks. Raises `ImageUnavailable` unless the archive holds exactly one image."""
+        archive.seek(0)
+        try:
+            with tarfile.open(fileobj=archive, mode="r:") as members:
+                (manifest,) = json.loads(_read_member(members, "manifest.json"))
+                super().__init__(archive, _read_member(members, manifest["Config"]), manifest["RepoTags"])
+                layers = zip(self.digests, manifest["Layers"], strict=True)
+                self._layers = {index: _locate_layer(members, name) for index, (_, name) in enumerate(layers)}
+        except (tarfile.TarError, KeyError, ValueError, TypeError) as error:
+            raise ImageUnavailable(
+                f"The exported image archive is invalid: {error}", hint="Rebuild the image."
+            ) from error
+
+    def read_all(self) -> Iterator[bytes]:
+        """Stream the original archive."""
+        return _read_extent(self._archive, _Extent(0, self._archive.seek(0, 2)))
+
+    def read_layer(self, index: int) -> Iterator[bytes]:
+        """Stream a layer uncompressed, as its digest describes it. The containerd image store exports gzip."""
+        extent = self._layers[index]
+        self._archive.seek(extent.offset)
+        if self._archive.read(len(_GZIP_MAGIC)) != _GZIP_MAGIC:
+            yield from _read_extent(self._archive, extent)
+            return
+        inflater = zlib.decompressobj(zlib.MAX_WBITS | 16)
+        for chunk in _read_extent(self._archive, extent):
+            yield inflater.decompress(chunk, _CHUNK)
+            while inflater.unconsumed_tail:
+                yield inflater.decompress(inflater.unconsumed_tail, _CHUNK)
+        yield inflater.flush()
 
 
 def _read_member(members: tarfile.TarFile, name: str) -> bytes:

@@ -18,8 +18,8 @@ from docker.utils.json_stream import json_stream
 from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ImageUnavailable, ProviderError, ProviderRefused, ProviderUnavailable
-from iarnet.providers.base import ImageSource
-from iarnet.providers.docker.image_archive import ImageArchive
+from iarnet.providers.base import ImageSource, LayerSource
+from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
 
 
 async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSource) -> None:
@@ -38,9 +38,30 @@ async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSo
         except (ProviderError, ProviderRefused):
             # The engine requires all layers in one archive, or a layer was removed during the transfer.
             await _load(engine, saved.read_all())
-        await asyncio.gather(
-            *(_remove_partial_image(engine, saved.partial_image_id(depth)) for depth in range(1, saved.layer_count))
-        )
+        await _remove_partial_images(engine, saved)
+
+
+async def transfer_layers(engine: DockerEngineClient, tag: str, source: LayerSource) -> None:
+    """Load an image as `tag`, and download only the layers that the engine lacks. Raises like `transfer_image`.
+
+    The archives are written here, so the source can neither choose a tag nor add a second image.
+    """
+    with TemporaryFile() as file:
+        image = LayeredImage(file, await source.read_config(), [tag])
+
+        async def download(index: int) -> None:
+            if not image.has_layer(index):
+                with image.append_layer(index):
+                    await source.download_layer(index, image.digests[index], file)
+
+        for index in range(await _count_present_layers(engine, image), image.layer_count):
+            await download(index)
+            if not await _try_load(engine, image.read_partial(index + 1, include_layer=True)):
+                for each in range(image.layer_count):
+                    await download(each)
+                await _load(engine, image.read_complete())
+                break
+        await _remove_partial_images(engine, image)
 
 
 async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None:
@@ -54,7 +75,7 @@ async def _load_missing_layers(engine: DockerEngineClient, saved: ImageArchive) 
         await _load(engine, saved.read_partial(depth, include_layer=True))
 
 
-async def _count_present_layers(engine: DockerEngineClient, saved: ImageArchive) -> int:
+async def _count_present_layers(engine: DockerEngineClient, saved: LayeredImage) -> int:
     """Return how many leading layers the engine has, by binary search with archives that contain no layer data."""
     present, missing = 0, saved.layer_count + 1
     middle = saved.layer_count
@@ -90,6 +111,12 @@ def _send(client: docker.APIClient, archive: Iterator[bytes]) -> None:
             raise ProviderError(
                 str(line["error"]), where=client.base_url, hint="Check the Docker engine's log on its host."
             )
+
+
+async def _remove_partial_images(engine: DockerEngineClient, image: LayeredImage) -> None:
+    await asyncio.gather(
+        *(_remove_partial_image(engine, image.partial_image_id(depth)) for depth in range(1, image.layer_count))
+    )
 
 
 async def _remove_partial_image(engine: DockerEngineClient, id: str) -> None:

@@ -57,7 +57,7 @@ class ImageFetcher:
                 return
             if allowlist is not None:
                 await require_allowed_registry(image, allowlist)
-            await self._pull(image)
+            await self.pull(image)
 
     async def _load(self, image: str, source: ImageSource) -> None:
         await transfer_image(self._engine, image, source)
@@ -68,10 +68,11 @@ class ImageFetcher:
                 hint="Rebuild the image.",
             )
 
-    async def _pull(self, image: str) -> None:
+    async def pull(self, image: str, *, anonymous: bool = False) -> None:
+        """Pull an image, with the credentials of `docker login` unless `anonymous`. Raises like `ensure`."""
         try:
             async with asyncio.timeout(self._pull_timeout_s):
-                await pull_image(self._engine, image)
+                await pull_image(self._engine, image, anonymous=anonymous)
         except TimeoutError:
             raise self._pull_error(image, f"timed out after {self._pull_timeout_s:.0f} s") from None
         except ProviderUnavailable:

@@ -32,9 +32,11 @@ from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.docker import events, exec, logs
+from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
 from iarnet.providers.docker.container_spec import (
     APP_LABEL,
+    IMAGE_LABEL,
     NAME_LABEL,
     OWNER_LABEL,
     SPEC_LABEL,
@@ -93,6 +95,7 @@ class DockerProvider:
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
         route_image: Image with Perl that adds service addresses where this process can't.
+        shared_images: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         clock: Returns the Unix time in seconds.
     """
 
@@ -110,6 +113,7 @@ class DockerProvider:
         gateway_image: GatewayImage | None = None,
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         route_image: str = DEFAULT_BASE_IMAGE,
+        shared_images: Sequence[str] | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -134,6 +138,9 @@ class DockerProvider:
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine)
+        self._borrowed_images = (
+            None if shared_images is None else BorrowedImages(self._slow_engine, owner, shared_images, allowlist)
+        )
         self._routes = LocalRoutes(self._engine, self._images, self._names, route_image)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
         self._stopper = ContainerStopper(self._slow_engine, clock)
@@ -148,7 +155,10 @@ class DockerProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
-        await self._images.ensure(image, source, self._allowlist)
+        if self._borrowed_images:
+            await self._borrowed_images.ensure(image, source)
+        else:
+            await self._images.ensure(image, source, self._allowlist)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         """Adopt the instance's container, or create and start it with its network and volumes."""
@@ -158,7 +168,7 @@ class DockerProvider:
             adopted = await self._adopt(spec)
             if adopted and any(volume.seed for volume in spec.volumes):
                 # A failed successor may have delivered its own files.
-                _, notes = await self._volumes.ensure(spec, await self._engine.inspect_image(spec.image) or {})
+                _, notes = await self._volumes.ensure(spec, await self._require_image(spec.image) or {})
                 return adopted.model_copy(update={"notes": notes})
             return adopted or await self._create(spec)
 
@@ -209,11 +219,13 @@ class DockerProvider:
         for volume in volumes:
             await self._volumes.remove(app, volume)
             fault_injection.crash_if_fault_armed("volume.removed")
+        if self._borrowed_images:
+            await self._borrowed_images.remove_built(app)
         self._fence.reset(app, epoch)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the image's `VOLUME` paths, or None if the engine does not have the image."""
-        found = await self._engine.inspect_image(image)
+        found = await (self._borrowed_images or self._engine).inspect_image(image)
         return list_image_volume_paths(found) if found else None
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
@@ -356,7 +368,7 @@ class DockerProvider:
             return None
 
     async def _create(self, spec: InstanceSpec) -> Instance:
-        image = await self._engine.inspect_image(spec.image)
+        image = await self._require_image(spec.image)
         self._require_image_access(spec, image)
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
         addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
@@ -374,6 +386,9 @@ class DockerProvider:
             publish_address=self._publish_address,
             mounts=mounts,
         ) | clamp_image_health_check(image)
+        if self._borrowed_images:
+            body["Image"] = self._borrowed_images.get_tag(spec.image)
+            body["Labels"][IMAGE_LABEL] = spec.image
         for key in ("Entrypoint", "Cmd"):
             if body.get(key):
                 body[key] = await self._resolve_argv(spec.app, body[key])
@@ -397,6 +412,12 @@ class DockerProvider:
             app = container["Config"]["Labels"][APP_LABEL]
             async with self._lock(f"network of {app}"):
                 await self._networks.restore_addresses(app, used)
+
+    async def _require_image(self, image: str) -> dict[str, Any] | None:
+        """Inspect a spec's image. Raise if a borrower's is missing; the engine reports any other missing one."""
+        if self._borrowed_images:
+            return await self._borrowed_images.require_image(image)
+        return await self._engine.inspect_image(image)
 
     def _require_image_access(self, spec: InstanceSpec, image: dict[str, Any] | None) -> None:
         if problem := find_image_access_problem(spec.app, spec.image, image):

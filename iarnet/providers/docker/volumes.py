@@ -49,6 +49,8 @@ class DockerVolumes:
             for volume in spec.volumes
             if volume.seed or not (volume.read_only or is_root(user))
         }
+        # On this engine, the name of a borrower's image may belong to another image.
+        resolved = spec.model_copy(update={"image": image.get("Id", spec.image)})
         mounts: list[VolumeMount] = []
         notes: list[str] = []
         for mount in list_volume_mounts(spec, list_image_volume_paths(image)):
@@ -60,7 +62,7 @@ class DockerVolumes:
             async with self._locks.setdefault(name, asyncio.Lock()):
                 created = await self._engine.call(partial(_create, name=name, labels=labels, is_seeded=is_seeded))
                 _require_labels(name, created["Labels"], labels)
-                seed = partial(seed_volume, spec=spec, volume=volume, name=name, user=user) if volume else None
+                seed = partial(seed_volume, spec=resolved, volume=volume, name=name, user=user) if volume else None
                 result = await self._slow_engine.call(seed) if seed else SeedResult()
             notes += result.notes
             if result.file:

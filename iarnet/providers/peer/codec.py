@@ -1,0 +1,159 @@
+"""JSON encoding of the arguments, results and errors of provider methods. Both directions are untrusted."""
+
+import re
+from functools import cache
+from typing import Any
+
+from pydantic import JsonValue, TypeAdapter, ValidationError
+from pydantic_core import from_json, to_json
+
+from iarnet.errors import (
+    BadRequest,
+    Conflict,
+    Forbidden,
+    IarnetError,
+    InstanceFailed,
+    InsufficientCapacity,
+    InvalidInput,
+    NodeUnreachable,
+    NotFound,
+    PayloadTooLarge,
+    ProviderError,
+    ProviderRefused,
+    ProviderUnavailable,
+    StoreUnavailable,
+    Unauthorized,
+    error_from_details,
+)
+from iarnet.models.base import Value
+from iarnet.providers.peer.methods import Arguments
+
+MAX_ARGUMENT_BYTES = 2 * 1024 * 1024
+"""A spec is part of a plan, which is smaller than this."""
+
+_MAX_TEXT_CHARS = 4096
+_MAX_LOG_LINES = 50
+# Sums of such numbers still fit into a database's 64 bits.
+_MAX_NUMBER = 2**56
+_CONTROL_CHARACTERS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+_COMPONENT = re.compile(r"[a-z0-9-]{1,40}")
+_PROVIDER_ERRORS = (BadRequest, Conflict, Forbidden, InstanceFailed, InsufficientCapacity, NotFound, ProviderError)
+_VERSION_HINT = "Check that both nodes run the same release of IARNet."
+
+
+class _Failure(Value):
+    code: str
+    message: str
+    where: str = ""
+    hint: str = ""
+    component: str = ""
+    log: tuple[str, ...] = ()
+    observed: dict[str, str] = {}
+
+
+def encode_arguments(arguments: Value) -> bytes:
+    """Return a request's payload. Defaults are omitted, so an older owner refuses only options that are used."""
+    return arguments.model_dump_json(exclude_defaults=True).encode()
+
+
+def decode_arguments(kind: type[Arguments], payload: bytes) -> Arguments:
+    """Validate a borrower's payload. An empty one stands for `{}`.
+
+    Raises:
+        PayloadTooLarge: It exceeds `MAX_ARGUMENT_BYTES`.
+        InvalidInput: It is malformed. The message never repeats a value, which may be a secret.
+    """
+    if len(payload) > MAX_ARGUMENT_BYTES:
+        message = f"The payload has {len(payload):,} bytes, and at most {MAX_ARGUMENT_BYTES:,} are allowed."
+        raise PayloadTooLarge(message, where="payload", hint="Make the component's files and variables smaller.")
+    try:
+        arguments = kind.model_validate_json(payload or b"{}")
+        _check_numbers(from_json(payload or b"{}", allow_inf_nan=False))
+    except ValueError as error:
+        raise InvalidInput(
+            f"The payload is invalid: {_describe_problem(error)}.", where="payload", hint=_VERSION_HINT
+        ) from None
+    return arguments
+
+
+def encode_result(result: object) -> bytes:
+    """Return the reply that carries a result."""
+    return to_json({"result": result})
+
+
+def encode_error(error: IarnetError) -> bytes:
+    """Return the reply that carries an error with all its details."""
+    return to_json({"error": error.details()})
+
+
+def decode_reply(kind: Any, reply: bytes, provider_id: str, *, verbatim: bool = False) -> Any:
+    """Return the result in an owner's reply as the type `kind`, or raise the error in it.
+
+    Text is shortened and loses its control characters, except in a `verbatim` result.
+
+    Raises:
+        ProviderRefused: The reply is malformed.
+    """
+    try:
+        document = from_json(reply, allow_inf_nan=False)
+        if not isinstance(document, dict) or not document.keys() & {"result", "error"}:
+            raise ValueError("it has neither a result nor an error")
+        _check_numbers(document)
+        if "error" not in document:
+            result = document["result"] if verbatim else _clean_text(document["result"])
+            return _get_adapter(kind).validate_python(result, extra="ignore")
+        failure = _Failure.model_validate(_clean_text(document["error"]), extra="ignore")
+    except ValueError as error:
+        raise invalid_reply_error(provider_id, _describe_problem(error)) from None
+    details = failure.model_dump() | {"log": failure.log[-_MAX_LOG_LINES:]}
+    raise translate_error(error_from_details(details), provider_id)
+
+
+def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
+    """Return an error of the owner or of the connection as one that the provider contract allows."""
+    if isinstance(error, NodeUnreachable | StoreUnavailable | Unauthorized):
+        hint = error.hint or "See `iarnet peers ls`."
+        return ProviderUnavailable(error.message, where=provider_id, hint=hint)
+    if not isinstance(error, _PROVIDER_ERRORS):
+        return ProviderError(error.message, where=provider_id, hint=error.hint or "See the log of that node.")
+    error.where = error.where if isinstance(error, InstanceFailed | BadRequest) else provider_id
+    error.component = error.component if _COMPONENT.fullmatch(error.component) else ""
+    # A deployment applies these as overrides, so a peer could change any setting of the application with them.
+    key = f"{error.component}.port"
+    error.observed = {k: v for k, v in error.observed.items() if k == key and re.fullmatch(r"[0-9]{1,5}", v)}
+    return error
+
+
+def invalid_reply_error(provider_id: str, problem: str) -> ProviderRefused:
+    """Return the error for a reply that the owner must not have sent."""
+    return ProviderRefused(
+        f"Provider {provider_id} sent an invalid reply: {problem}.", where=provider_id, hint=_VERSION_HINT
+    )
+
+
+@cache
+def _get_adapter(kind: Any) -> TypeAdapter[Any]:
+    return TypeAdapter(kind)
+
+
+def _check_numbers(value: JsonValue) -> None:
+    if isinstance(value, dict | list):
+        for each in value.values() if isinstance(value, dict) else value:
+            _check_numbers(each)
+    elif isinstance(value, int | float) and abs(value) > _MAX_NUMBER:
+        raise ValueError("a number is too large")
+
+
+def _clean_text(value: Any) -> Any:
+    if isinstance(value, str):
+        return _CONTROL_CHARACTERS.sub("?", value[:_MAX_TEXT_CHARS])
+    if isinstance(value, dict):
+        return {_clean_text(key): _clean_text(each) for key, each in value.items()}
+    return [_clean_text(each) for each in value] if isinstance(value, list) else value
+
+
+def _describe_problem(error: ValueError) -> str:
+    if not isinstance(error, ValidationError):
+        return str(error)
+    first = error.errors()[0]
+    return str(_clean_text(f"{'.'.join(map(str, first['loc']))[:200] or 'the document'}: {first['msg']}"))

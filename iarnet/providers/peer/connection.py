@@ -1,0 +1,120 @@
+"""Calls and streams to one provider of one peer, which fail as soon as gossip has lost that peer."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from typing import Any
+
+from iarnet.errors import IarnetError, ProviderUnavailable
+from iarnet.models.base import Value
+from iarnet.network.base import PeerCalls, PeerStream
+from iarnet.providers.peer.codec import decode_reply, encode_arguments, invalid_reply_error, translate_error
+from iarnet.providers.peer.methods import Arguments, Call, Result
+
+_CONFIRMATION_TIMEOUT_S = 15.0
+_OPEN_TIMEOUT_S = 30.0
+
+
+class PeerConnection:
+    """Reaches the provider `remote_id` of the member `node_id`. Errors name `provider_id`, its ID on this node.
+
+    Without `is_confirmed`, as after a restart of this node, calls wait up to 15 s for gossip to find the peer.
+    """
+
+    def __init__(
+        self, calls: PeerCalls, *, node_id: str, remote_id: str, provider_id: str, is_confirmed: bool = True
+    ) -> None:
+        self.provider_id = provider_id
+        self._calls = calls
+        self._node_id = node_id
+        self._remote_id = remote_id
+        self._problem = ""
+        self._waits: set[asyncio.Timeout] = set()
+        self._confirmed = asyncio.Event()
+        self._confirm_by = asyncio.get_running_loop().time() + _CONFIRMATION_TIMEOUT_S
+        if is_confirmed:
+            self._confirmed.set()
+
+    def set_problem(self, problem: str) -> None:
+        """Fail running and future calls with `problem`, or let calls pass again if it is empty."""
+        self._problem = problem
+        self._confirmed.set()
+        for wait in self._waits if problem else ():
+            if not wait.expired():
+                wait.reschedule(0)
+
+    async def wait_for_confirmation(self) -> None:
+        """Return once gossip has reported on the peer, or has had the time to."""
+        if not self._confirmed.is_set():
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(self._confirm_by):
+                    await self._confirmed.wait()
+
+    async def call(self, method: Call[Arguments, Result], arguments: Arguments, *, extra_s: float = 0) -> Result:
+        """Call a method and return its validated result. `extra_s` extends the method's timeout."""
+        async with self.guard():
+            reply = await self._calls.call(
+                self._node_id,
+                method.name,
+                encode_arguments(arguments),
+                provider_id=self._remote_id,
+                timeout_s=method.timeout_s + extra_s,
+            )
+        result: Result = decode_reply(method.result, reply, self.provider_id)
+        return result
+
+    @asynccontextmanager
+    async def open_stream(self, name: str, arguments: Value) -> AsyncIterator["GuardedStream"]:
+        """Open a stream for the block."""
+        payload = encode_arguments(arguments)
+        async with AsyncExitStack() as stack:
+            async with self.guard(_OPEN_TIMEOUT_S):
+                opening = self._calls.open_stream(self._node_id, name, payload, provider_id=self._remote_id)
+                stream = await stack.enter_async_context(opening)
+            yield GuardedStream(self, stream)
+
+    @asynccontextmanager
+    async def guard(self, timeout_s: float | None = None) -> AsyncIterator[None]:
+        """Translate the block's errors, and interrupt it with `ProviderUnavailable` when the peer is lost."""
+        await self.wait_for_confirmation()
+        if self._problem:
+            raise self._unavailable_error()
+        try:
+            async with asyncio.timeout(timeout_s) as wait:
+                self._waits.add(wait)
+                try:
+                    yield
+                finally:
+                    self._waits.discard(wait)
+        except TimeoutError:
+            raise self._unavailable_error() from None
+        except IarnetError as error:
+            raise translate_error(error, self.provider_id) from None
+
+    def _unavailable_error(self) -> ProviderUnavailable:
+        message = self._problem or f"Provider {self.provider_id} does not respond."
+        return ProviderUnavailable(message, where=self.provider_id, hint="See `iarnet peers ls`.")
+
+
+class GuardedStream:
+    """The borrower's end of a stream. It raises the errors of the provider contract."""
+
+    def __init__(self, connection: PeerConnection, stream: PeerStream) -> None:
+        self._connection = connection
+        self._stream = stream
+
+    async def send(self, data: bytes) -> None:
+        """Send a message."""
+        async with self._connection.guard():
+            await self._stream.send(data)
+
+    async def receive(self) -> bytes | None:
+        """Return the next message, or None after the last one."""
+        async with self._connection.guard():
+            return await self._stream.receive()
+
+    async def receive_reply(self, kind: Any) -> Any:
+        """Return the result in the next message, which must exist, or raise the error in it."""
+        if (reply := await self.receive()) is None:
+            raise invalid_reply_error(self._connection.provider_id, "the stream ended early")
+        return decode_reply(kind, reply, self._connection.provider_id)

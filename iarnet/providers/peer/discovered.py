@@ -1,0 +1,117 @@
+"""The states of peers' providers as placement candidates, derived from gossip. Pure."""
+
+import hashlib
+import re
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from datetime import datetime
+
+from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
+from iarnet.models.provider import ProviderCapabilities, ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.resources import Capacity
+from iarnet.providers.base import LOCAL_PROVIDER_ID
+
+_MAX_ID_LENGTH = 63
+_PROVIDER_ID = re.compile(r"[a-z0-9][a-z0-9-]{0,62}")
+_HOST = re.compile(r"[A-Za-z0-9_.:-]+")
+_LOOPBACK_NAMES = ("localhost", "127.0.0.1", "::1")
+
+
+def describe_peer_providers(
+    peers: Sequence[Peer],
+    known: Sequence[ProviderInfo],
+    reserved_ids: Collection[str],
+    *,
+    home: str,
+    is_trusted: Callable[[str, str], bool],
+    now: datetime,
+) -> list[ProviderState]:
+    """Return a state for each provider that a live member advertises.
+
+    A provider's ID is the peer's name for its local engine, and `{name}-{its ID}` otherwise. A hash is appended if
+    that is taken or two peers have the name.
+
+    Args:
+        peers: The peer table.
+        known: The providers that keep their IDs, of peers or not.
+        reserved_ids: Further IDs that are taken.
+        home: This node's name.
+        is_trusted: Tells from a member's ID and name whether it may receive secrets.
+        now: The states' `seen_at`.
+    """
+    members = [peer for peer in peers if peer.verified and peer.status in LIVE_STATUSES]
+    name_counts = Counter(peer.info.name for peer in members)
+    ids = {(info.node_id, info.remote_id): info.id for info in known if info.node_id and info.home == home}
+    taken = {*reserved_ids, *(info.id for info in known)}
+    # A node that shares this node's store has written its providers there itself.
+    shared = {(info.home, info.id) for info in known if info.home != home}
+    states: list[ProviderState] = []
+    for peer in members:
+        for provider in {each.id: each for each in peer.info.providers}.values():
+            if not _PROVIDER_ID.fullmatch(provider.id) or (peer.info.name, provider.id) in shared:
+                continue
+            id = ids.get((peer.info.id, provider.id))
+            id = id or _derive_id(peer, provider, taken, is_ambiguous=name_counts[peer.info.name] > 1)
+            if id:
+                taken.add(id)
+                info = _describe_provider(id, peer, provider, home, is_trusted(peer.info.id, peer.info.name))
+                states.append(_describe_state(info, peer, provider, now))
+    return states
+
+
+def restrict_capabilities(capabilities: ProviderCapabilities) -> ProviderCapabilities:
+    """Return those of a peer's capabilities that this node can use."""
+    return capabilities.model_copy(update={"gateway": False, "tunnels": False})
+
+
+def _derive_id(peer: Peer, provider: AdvertisedProvider, taken: Collection[str], *, is_ambiguous: bool) -> str:
+    name = re.sub(r"[^a-z0-9]+", "-", peer.info.name.lower()).strip("-") or "peer"
+    plain = name if provider.id == LOCAL_PROVIDER_ID else f"{name}-{provider.id}"
+    if not is_ambiguous and plain not in taken and len(plain) <= _MAX_ID_LENGTH:
+        return plain
+    suffix = hashlib.sha256(f"{peer.info.id}/{provider.id}".encode()).hexdigest()[:8]
+    unique = f"{plain[: _MAX_ID_LENGTH - len(suffix) - 1]}-{suffix}"
+    return "" if unique in taken else unique
+
+
+def _describe_provider(
+    id: str, peer: Peer, provider: AdvertisedProvider, home: str, is_trusted: bool
+) -> ProviderInfo:
+    # A node without an advertised address calls its own machine `localhost`.
+    has_host = _HOST.fullmatch(provider.host) and (peer.info.address or provider.host not in _LOOPBACK_NAMES)
+    return ProviderInfo(
+        id=id,
+        name=f"{provider.id} on {peer.info.name}",
+        type="peer",
+        origin="discovered",
+        host=provider.host if has_host else peer.info.name,
+        home=home,
+        node_id=peer.info.id,
+        remote_id=provider.id,
+        region=_clean_text(peer.info.region),
+        trusted_with_secrets=is_trusted,
+        architecture=_clean_text(provider.architecture),
+        labels={_clean_text(key): _clean_text(value) for key, value in provider.labels.items()},
+        capabilities=restrict_capabilities(provider.capabilities),
+    )
+
+
+def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider, now: datetime) -> ProviderState:
+    status = provider.status if peer.status == "alive" else "unreachable"
+    problem = ""
+    if status == "unreachable":
+        problem = f"Node {peer.info.name} " + ("cannot reach it." if peer.status == "alive" else "does not answer.")
+    hint = "See `iarnet peers ls`, and `iarnet providers ls` on that node." if problem else ""
+    used = provider.total.minus(provider.available)
+    return ProviderState(
+        info=info,
+        status=status,
+        capacity=Capacity(total=provider.total, used=used, available=provider.total.minus(used)),
+        health=ProviderHealth(reachable=not problem, problem=problem, hint=hint),
+        seen_at=now,
+        is_advertised=True,
+    )
+
+
+def _clean_text(text: str) -> str:
+    return "".join(char if char.isprintable() else "?" for char in text)

@@ -1,0 +1,249 @@
+"""The provider that runs instances on another node's provider."""
+
+import re
+import time
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import aclosing
+
+from pydantic import ValidationError
+
+from iarnet.errors import IarnetError, ImageUnavailable, ProviderRefused, ProviderUnavailable
+from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
+from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
+from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
+from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.resources import Capacity
+from iarnet.models.traffic import AppNetwork
+from iarnet.network.base import PeerCalls
+from iarnet.observability.tracing import trace_methods
+from iarnet.providers.base import ImageSource, SecretReader
+from iarnet.providers.peer import methods
+from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
+from iarnet.providers.peer.connection import PeerConnection
+from iarnet.providers.peer.discovered import restrict_capabilities
+from iarnet.providers.peer.exec import PeerExecSession
+from iarnet.providers.peer.images import send_image
+from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, NoArguments, Result
+from iarnet.providers.peer.secrets import list_secret_names, read_secrets
+
+# Instances become part of workflow payloads.
+_MAX_INSTANCE_BYTES = 64 * 1024
+_INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
+
+
+@trace_methods("peer", "ensure_image", "deploy", "ensure_network", "remove", "release", "restart")
+class PeerProvider:
+    """Forwards the provider contract to the peer `info.node_id`, and checks what that peer returns.
+
+    The peer derives the owner label from this node's identity, so the `owner` of a call is never sent.
+
+    Args:
+        info: The provider's description on this node; `check_health` updates it.
+        calls: Calls to the members of the network.
+        owner: The installation whose instances this provider runs.
+        secrets: The source of the secrets that are sent with `deploy`.
+        is_confirmed: See `PeerConnection`.
+    """
+
+    def __init__(
+        self, info: ProviderInfo, calls: PeerCalls, *, owner: str, secrets: SecretReader, is_confirmed: bool = True
+    ) -> None:
+        self.info = info
+        self.connection = PeerConnection(
+            calls, node_id=info.node_id, remote_id=info.remote_id, provider_id=info.id, is_confirmed=is_confirmed
+        )
+        self._call = self.connection.call
+        self._owner = owner
+        self._secrets = secrets
+
+    async def capacity(self) -> Capacity:
+        """Return the capacity that the peer reports."""
+        return await self._call(methods.CAPACITY, NoArguments())
+
+    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Send the layers that the peer lacks, or let it pull the image if `source` does not have it."""
+        await send_image(self.connection, self._name_image(image), source)
+
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the image's `VOLUME` paths, or None if the peer does not have the image for this node."""
+        return await self._call(methods.LIST_IMAGE_VOLUME_PATHS, self._name_image(image))
+
+    async def deploy(self, spec: InstanceSpec) -> Instance:
+        """Send the spec with the values of its secrets. Raises `ProviderRefused` if the peer may not see them."""
+        # Until then, `info` has the trust of the previous process.
+        await self.connection.wait_for_confirmation()
+        self._validate_spec(spec)
+        arguments = methods.DeployArguments(spec=spec, secrets=await read_secrets(spec, self._secrets))
+        return self._accept_deployed(await self._call(methods.DEPLOY, arguments), spec)
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Let the peer wait for the condition, so that polling does not cross the network."""
+        arguments = methods.WaitArguments(spec=spec, condition=condition)
+        try:
+            return self._accept(await self._call(methods.WAIT_READY, arguments), spec.name)
+        except IarnetError as error:
+            error.observed = error.observed if error.component == spec.component else {}
+            raise
+
+    async def ensure_network(self, app: str, address_count: int = 1, network_size: int = 0) -> AppNetwork:
+        """Return the application's network on the peer."""
+        arguments = methods.NetworkArguments(app=app, address_count=address_count, network_size=network_size)
+        network = await self._call(methods.ENSURE_NETWORK, arguments)
+        if len(network.addresses) < address_count:
+            raise invalid_reply_error(self.info.id, "the network has too few addresses")
+        return network
+
+    async def remove(self, name: str, epoch: int) -> bool:
+        """Stop and remove the instance."""
+        return await self._call(methods.REMOVE, methods.RemoveArguments(name=name, epoch=epoch))
+
+    async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
+        """Remove the application's network and the given volumes."""
+        await self._call(methods.RELEASE, methods.ReleaseArguments(app=app, epoch=epoch, volumes=volumes))
+
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+        """List this node's resources on the peer."""
+        found = await self._call(methods.LIST_MANAGED_OBJECTS, NoArguments()) if owner == self._owner else []
+        return [each.model_copy(update={"instance": each.instance and self._accept(each.instance)}) for each in found]
+
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+        """Remove one of this node's resources on the peer."""
+        named = resource.model_copy(update={"instance": None})
+        await self._call(methods.REMOVE_MANAGED_OBJECT, methods.RemoveObjectArguments(resource=named, epoch=epoch))
+
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Return the sizes of this node's volumes on the peer."""
+        return await self._call(methods.MEASURE_VOLUMES, NoArguments()) if owner == self._owner else {}
+
+    async def stop(self, name: str) -> bool:
+        """Stop the instance."""
+        return await self._call(methods.STOP, InstanceArguments(name=name))
+
+    async def restart(self, name: str) -> Instance:
+        """Restart the instance in place."""
+        return self._accept(await self._call(methods.RESTART, InstanceArguments(name=name)), name)
+
+    async def inspect(self, name: str) -> Instance | None:
+        """Return the instance's state, or None."""
+        found = await self._call(methods.INSPECT, InstanceArguments(name=name))
+        return self._accept(found, name) if found else None
+
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List this node's instances on the peer."""
+        found = (
+            await self._call(methods.LIST_INSTANCES, methods.ListArguments(app=app)) if owner == self._owner else []
+        )
+        return [self._accept(each) for each in found if app in (None, each.app)]
+
+    async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
+        """Let the peer run a health check once."""
+        return await self._call(
+            methods.PROBE, methods.ProbeArguments(name=name, check=check), extra_s=check.timeout_s
+        )
+
+    async def list_listeners(self, name: str) -> tuple[ListeningSocket, ...] | None:
+        """Return the instance's listening TCP sockets, or None."""
+        found = await self._call(methods.LIST_LISTENERS, InstanceArguments(name=name))
+        if any(not 0 < each.port < 65536 for each in found or ()):
+            raise invalid_reply_error(self.info.id, "a port is out of range")
+        return found
+
+    async def execute(
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> PeerExecSession:
+        """Start a command in the instance."""
+        arguments = methods.ExecuteArguments(name=name, command=tuple(command), stdin=stdin, tty=tty)
+        session = PeerExecSession(self.connection, arguments)
+        await session.wait_until_started()
+        return session
+
+    async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
+        """Stream the instance's log lines."""
+        async with aclosing(self._follow(methods.LOGS, methods.LogArguments(name=name, query=query))) as lines:
+            async for line in lines:
+                yield line.model_copy(update={"instance": name})
+
+    async def usage(self, owner: str) -> list[UsageSample]:
+        """Return the usage of this node's instances on the peer."""
+        samples = await self._call(methods.USAGE, NoArguments()) if owner == self._owner else []
+        if any(min(each.cpu_millis, each.memory_bytes) < 0 for each in samples):
+            raise invalid_reply_error(self.info.id, "a usage is negative")
+        return samples
+
+    async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
+        """Stream the events of this node's instances on the peer."""
+        async with aclosing(self._follow(methods.EVENTS, NoArguments())) as events:
+            async for event in events:
+                if owner == self._owner:
+                    yield ProviderEvent(
+                        provider_id=self.info.id, kind=event.kind, instance=self._accept(event.instance)
+                    )
+        raise ProviderUnavailable(
+            f"Provider {self.info.id} closed its event stream.", where=self.info.id, hint="See `iarnet peers ls`."
+        )
+
+    async def is_host_port_free(self, port: int, protocol: str = "tcp", *, published: bool = True) -> bool:
+        """Return whether the peer lets this node bind a host port."""
+        arguments = methods.PortArguments.model_validate({"port": port, "protocol": protocol, "published": published})
+        return await self._call(methods.IS_HOST_PORT_FREE, arguments)
+
+    async def check_health(self) -> ProviderHealth:
+        """Check the peer and its provider, and update `info`. The latency is that of the whole call."""
+        started = time.monotonic()
+        try:
+            report = await self._call(methods.CHECK_HEALTH, NoArguments())
+        except IarnetError as error:
+            return ProviderHealth(reachable=False, problem=error.message, hint=error.hint or "See `iarnet peers ls`.")
+        if report.health.reachable:
+            found = {"architecture": report.architecture, "capabilities": restrict_capabilities(report.capabilities)}
+            self.info = self.info.model_copy(update=found)
+        return report.health.model_copy(update={"latency_s": time.monotonic() - started})
+
+    async def aclose(self) -> None:
+        """Do nothing: the connections belong to the network."""
+
+    async def _follow(self, feed: Feed[Arguments, Result], arguments: Arguments) -> AsyncGenerator[Result, None]:
+        async with self.connection.open_stream(feed.name, arguments) as stream:
+            while (reply := await stream.receive()) is not None:
+                yield decode_reply(feed.result, reply, self.info.id, verbatim=feed.result is LogLine)
+
+    def _name_image(self, image: str) -> methods.ImageArguments:
+        try:
+            return methods.ImageArguments(image=image)
+        except ValidationError:
+            message = f"{image} is not a valid image name."
+            raise ImageUnavailable(message, where=self.info.id, hint="Check the image name and tag.") from None
+
+    def _validate_spec(self, spec: InstanceSpec) -> None:
+        if spec.owner != self._owner:
+            raise ProviderRefused(
+                f"{spec.name} belongs to {spec.owner}, but provider {self.info.id} runs instances of {self._owner}.",
+                where=self.info.id,
+                hint="Deploy it from the node that owns it.",
+            )
+        if list_secret_names(spec) and not self.info.trusted_with_secrets:
+            raise ProviderRefused(
+                f"{spec.component} uses secrets, and provider {self.info.id} is not trusted with them.",
+                where=self.info.id,
+                component=spec.component,
+                hint="Add its node to network.trust on this node, or run the component elsewhere.",
+            )
+
+    def _accept_deployed(self, instance: Instance, spec: InstanceSpec) -> Instance:
+        identity = (spec.app, spec.component, spec.replica, spec.spec_hash)
+        if (instance.app, instance.component, instance.replica, instance.spec_hash) != identity:
+            raise invalid_reply_error(self.info.id, f"{spec.name} does not match its spec")
+        return self._accept(instance, spec.name)
+
+    def _accept(self, instance: Instance, name: str = "") -> Instance:
+        """Return a reported instance as one of this provider, so that a peer cannot speak for another provider."""
+        if name not in ("", instance.name) or not _INSTANCE_NAME.fullmatch(instance.name):
+            raise invalid_reply_error(self.info.id, "it describes another instance")
+        if not instance.name.startswith(f"iarnet-{instance.app}-{instance.component}-"):
+            raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
+        if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
+            raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")
+        return instance.model_copy(update={"provider_id": self.info.id})

@@ -1,0 +1,271 @@
+"""Offers the providers of peers to placement, and attaches each one for as long as this node uses it."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, TypeVar
+
+import structlog
+from temporalio.client import Client
+from temporalio.service import RPCError
+
+from iarnet.errors import IarnetError
+from iarnet.gateway.base import Gateway
+from iarnet.models.network import LIVE_STATUSES, Peer
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.monitoring.registry import ProviderMonitorRegistry
+from iarnet.network.base import PeerCalls
+from iarnet.providers.base import SecretReader
+from iarnet.providers.peer.discovered import describe_peer_providers
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.store.base import Clock, Store
+from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
+
+if TYPE_CHECKING:
+    from iarnet.providers.peer.provider import PeerProvider
+
+T = TypeVar("T")
+
+# Free capacity changes without an entry in the feed of peer changes.
+_REFRESH_INTERVAL_S = 5.0
+_IDLE_CHECK_INTERVAL_S = 5.0
+_RETRY_DELAY_S = 1.0
+_FORGOTTEN = "The provider's node is no longer a member of this node's network."
+
+log = structlog.get_logger()
+
+
+@dataclass
+class _Attachment:
+    """A peer's provider in use. `task` starts its monitor and its watch, and ends once nothing is left on it."""
+
+    provider: "PeerProvider"
+    gateway: Gateway | None
+    task: asyncio.Task[None]
+    is_forgotten: bool = False
+
+
+class PeerProviderSupervisor:
+    """Keeps a `ProviderState` for each provider that a member advertises.
+
+    The first `ProviderRegistry.get` of such a provider gives it a client, a gateway, a monitor and a watch. It loses
+    them when neither the store nor the peer has anything of this node's on it.
+
+    Attributes:
+        create_gateway: Returns the gateway of a newly attached provider, without I/O.
+    """
+
+    def __init__(
+        self,
+        *,
+        node: str,
+        owner: str,
+        local_provider_id: str,
+        store: Store,
+        providers: ProviderRegistry,
+        monitors: ProviderMonitorRegistry,
+        calls: PeerCalls,
+        secrets: SecretReader,
+        clock: Clock,
+        shares_store: bool,
+    ) -> None:
+        self.create_gateway: Callable[[PeerProvider], Gateway] | None = None
+        self._node = node
+        self._owner = owner
+        self._local_provider_id = local_provider_id
+        self._store = store
+        self._providers = providers
+        self._monitors = monitors
+        self._calls = calls
+        self._secrets = secrets
+        self._clock = clock
+        self._shares_store = shares_store
+        self._client: Client | None = None
+        self._infos: dict[str, ProviderInfo] = {}
+        self._attachments: dict[str, _Attachment] = {}
+        self._detaching: dict[str, asyncio.Task[None]] = {}
+        self._alive: set[str] = set()
+        self._is_trusted: Callable[[str, str], bool] | None = None
+        self._lock = asyncio.Lock()
+
+    def list_gateways(self) -> Mapping[str, Gateway]:
+        """Return the gateways of the attached providers by provider ID."""
+        return {id: each.gateway for id, each in self._attachments.items() if each.gateway}
+
+    @asynccontextmanager
+    async def supervise(self, client: Client) -> AsyncIterator[None]:
+        """Attach the providers that the previous process used, without waiting for their peers."""
+        self._client = client
+        states = [state for state in await self._store.providers.list_states() if self._is_own(state.info)]
+        self._infos = {state.info.id: state.info.model_copy(update={"home": self._node}) for state in states}
+        self._providers.connect_discovered = self._attach
+        for state in states:
+            if not state.is_advertised or await self._has_records(state.info.id):
+                self._attach(state.info.id)
+        try:
+            yield
+        finally:
+            self._infos = {}
+            tasks = [*(each.task for each in self._attachments.values()), *self._detaching.values()]
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def follow_peers(self, is_trusted: Callable[[str, str], bool]) -> None:
+        """Apply the changes of the peer table until cancelled. See `describe_peer_providers` for `is_trusted`."""
+        self._is_trusted, cursor = is_trusted, 0
+        while True:
+            try:
+                await self.refresh()
+                cursor = (await self._store.peers.read_changes(self._node, cursor, wait_s=_REFRESH_INTERVAL_S)).cursor
+            except IarnetError as error:
+                log.warning("refreshing the providers of peers failed", problem=error.message)
+                await asyncio.sleep(_RETRY_DELAY_S)
+            except Exception:
+                log.exception("refreshing the providers of peers failed")
+                await asyncio.sleep(_RETRY_DELAY_S)
+
+    async def refresh(self) -> None:
+        """Bring the states and the attached providers up to date with the peer table and the trust list."""
+        async with self._lock:
+            peers = await self._store.peers.list_peers(self._node)
+            if self._is_trusted is None or not (peers or self._infos):
+                return
+            stored = {state.info.id: state for state in await self._store.providers.list_states()}
+            registered = [each.id for each in await self._store.providers.list_registrations()]
+            known = [self._infos.get(id, state.info) for id, state in stored.items()]
+            states = describe_peer_providers(
+                peers,
+                known,
+                [self._local_provider_id, *registered],
+                home=self._node,
+                is_trusted=self._is_trusted,
+                now=self._clock(),
+            )
+            await self._update_attachments(peers, {state.info.id: state.info for state in states})
+            await self._save_states(states, stored)
+
+    def _is_own(self, info: ProviderInfo) -> bool:
+        """Return whether this node stored a peer's provider, possibly before it was renamed."""
+        return bool(info.node_id) and (info.home == self._node or not self._shares_store)
+
+    async def _update_attachments(self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo]) -> None:
+        assert self._is_trusted is not None
+        members = {peer.info.id: peer for peer in peers if peer.verified}
+        self._alive = {id for id, peer in members.items() if peer.status == "alive"}
+        self._infos = {id: each.provider.info for id, each in self._attachments.items()} | dict(advertised)
+        for id, attachment in list(self._attachments.items()):
+            provider = attachment.provider
+            peer = members.get(provider.info.node_id)
+            is_trusted = peer is not None and self._is_trusted(peer.info.id, peer.info.name)
+            # The monitor's health checks are newer than gossip.
+            measured = provider.info.model_dump(include={"architecture"}) | {
+                "capabilities": provider.info.capabilities
+            }
+            provider.info = advertised.get(id, provider.info).model_copy(
+                update=measured | {"trusted_with_secrets": is_trusted}
+            )
+            attachment.is_forgotten = peer is None or peer.status == "revoked"
+            await self._apply_status(provider, peer)
+
+    async def _apply_status(self, provider: "PeerProvider", peer: Peer | None) -> None:
+        if peer and peer.status in LIVE_STATUSES:
+            if peer.status == "alive":
+                provider.connection.set_problem("")
+            return
+        problem = f"Node {peer.info.name} is {peer.status}." if peer else _FORGOTTEN
+        if peer and peer.status == "left":
+            # A node that stops on purpose may be restarting, so the monitor's grace period applies.
+            provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
+            return
+        provider.connection.set_problem(problem)
+        health = ProviderHealth(reachable=False, problem=problem, hint="See `iarnet peers ls`.")
+        await self._monitors.report_unreachable(provider.info.id, health)
+
+    async def _save_states(self, states: Sequence[ProviderState], stored: Mapping[str, ProviderState]) -> None:
+        for state in states:
+            id, before = state.info.id, stored.get(state.info.id)
+            if attachment := self._attachments.get(id):
+                # The monitor stores the rest, but placement must see a change of trust or labels at once.
+                if before and before.info != attachment.provider.info:
+                    await self._store.providers.save_state(
+                        before.model_copy(update={"info": attachment.provider.info})
+                    )
+            elif not before or state != before.model_copy(
+                update={"seen_at": state.seen_at, "reserved": state.reserved}
+            ):
+                await self._store.providers.save_state(state)
+        for id, before in stored.items():
+            if self._is_own(before.info) and id not in self._infos:
+                await self._store.providers.unregister(id)
+
+    def _attach(self, provider_id: str) -> None:
+        if (info := self._infos.get(provider_id)) is None:
+            return
+        from iarnet.providers.peer.provider import PeerProvider
+
+        is_alive = info.node_id in self._alive
+        provider = PeerProvider(info, self._calls, owner=self._owner, secrets=self._secrets, is_confirmed=is_alive)
+        self._providers.add(provider)
+        gateway = self.create_gateway(provider) if self.create_gateway else None
+        task = asyncio.create_task(self._run_attachment(provider, self._detaching.get(provider_id)))
+        self._attachments[provider_id] = _Attachment(provider, gateway, task)
+
+    async def _run_attachment(self, provider: "PeerProvider", previous: asyncio.Task[None] | None) -> None:
+        id, client = provider.info.id, self._client
+        assert client is not None
+        if previous:
+            await asyncio.wait([previous])
+        await _retry(lambda: ensure_provider_watch(client, provider.info, added=True), id)
+        await self._monitors.add(provider)
+        await _retry(self.refresh, id)
+        log.info("provider attached", provider=id, host=provider.info.host)
+        while not await _retry(lambda: self._wait_until_idle(self._attachments[id]), id):
+            pass
+        # From here on, the next use attaches the provider anew.
+        self._detaching[id] = self._attachments.pop(id).task
+        await self._providers.unregister(id)
+        try:
+            await self._monitors.remove(id)
+            await _retry(lambda: end_provider_watch(client, id), id)
+        finally:
+            if self._detaching.get(id) is asyncio.current_task():
+                del self._detaching[id]
+        log.info("provider detached", provider=id)
+        await _retry(self.refresh, id)
+
+    async def _wait_until_idle(self, attachment: _Attachment) -> bool:
+        """Return, after a pause, whether the provider can be detached.
+
+        What runs on a lost peer is removed when it returns, so the provider stays attached until then.
+        """
+        provider = attachment.provider
+        await asyncio.sleep(_IDLE_CHECK_INTERVAL_S)
+        if await self._has_records(provider.info.id):
+            return False
+        try:
+            if not attachment.is_forgotten and await provider.list_managed_objects(self._owner):
+                return False
+        except IarnetError:
+            return False
+        return not await self._has_records(provider.info.id)
+
+    async def _has_records(self, provider_id: str) -> bool:
+        store = self._store
+        return bool(
+            await store.ledger.list_leases(provider_id=provider_id)
+            or await store.instances.list(provider_id=provider_id)
+            or await store.traffic.list_services(provider_id=provider_id)
+            or any(volume.provider_id == provider_id for volume in await store.volumes.list())
+        )
+
+
+async def _retry(step: Callable[[], Awaitable[T]], provider_id: str) -> T:
+    """Repeat a step for as long as the store or Temporal is unavailable."""
+    while True:
+        try:
+            return await step()
+        except (IarnetError, RPCError) as error:
+            log.warning("managing a peer's provider failed", provider=provider_id, problem=str(error))
+            await asyncio.sleep(_RETRY_DELAY_S)
