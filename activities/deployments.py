@@ -139,10 +139,21 @@ class DeploymentRecordActivities:
         if unused or orphaned:
             await self._store.ledger.release([*unused, *orphaned])
         if finish.status == "succeeded":
+            await self._release_moved_ports(deployment.app, running)
             return
         app = await self._store.apps.get(deployment.app)
         if not (running or app.revision):
             await self._store.ledger.release_ports(deployment.app)
+
+    async def _release_moved_ports(self, app: str, running: list[Instance]) -> None:
+        """Release the host ports of components on the providers that they have left for others."""
+        claims = await self._store.ledger.list_app_ports(app)
+        locations = {(instance.provider_id, instance.component) for instance in running}
+        components = {component for _, component in locations}
+        holders = {(provider_id, key): (provider_id, key.partition("/")[0]) for provider_id, key in claims}
+        moved = {claim for claim, holder in holders.items() if holder not in locations and holder[1] in components}
+        if moved:
+            await self._store.ledger.release_ports(app, keep=claims.keys() - moved)
 
     async def _update_app(self, finish: FinishChangeInput, running: list[Instance]) -> None:
         deployment = finish.deployment

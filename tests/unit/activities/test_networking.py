@@ -1,5 +1,6 @@
 """Planning of an application's networking on one provider and across several."""
 
+import random
 from collections.abc import AsyncIterator, Collection, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -138,15 +139,22 @@ class World:
     async def _execute(self, op: Operation) -> None:
         assert op.provider_id not in self.lost
         if op.kind == "serve":
+            published = [port.host_port for port in op.serves if port.host_port]
+            assert len(published) == len(set(published)), "a host port has one holder"
             self.served[op.provider_id] = op.serves
             self._admitted.update(op.admits)
         elif op.kind == "deploy" and op.spec:
+            open_indexes = {port.address_index for port in self.served.get(op.provider_id, ())}
+            assert {*op.spec.gateway_hosts.values()} <= open_indexes
             await self.providers[op.provider_id].deploy(op.spec)
             self.specs[op.instance] = op.spec
             self._admitted.update([op.instance] if op.component in self.list_served(op.provider_id) else ())
         elif op.kind == "remove":
             await self.providers[op.provider_id].remove(op.instance, self._epoch)
             del self.specs[op.instance]
+        elif op.kind == "release":
+            assert not self.providers[op.provider_id].snapshot()
+            assert not self.served.get(op.provider_id)
 
     def _snapshot(self) -> AppStateSnapshot:
         states = {
@@ -334,3 +342,36 @@ async def test_refuses_to_split_if_a_gateway_cannot_serve_a_component(world: Wor
     other = "q" if blocked == "p" else "p"
     with pytest.raises(ProviderRefused, match="cannot serve db: it is reached directly"):
         await world.deploy((WEB, other), (DB, blocked), scope={"web"})
+
+
+@pytest.mark.parametrize("seed", range(5))
+async def test_random_moves_and_port_handovers_converge(world: World, seed: int) -> None:
+    rng = random.Random(seed)
+    for _ in range(12):
+        names = sorted(rng.sample("abcd", rng.randint(1, 4)))
+        host_ports = rng.sample([20_008, 20_009, None, None], len(names))
+        placed = [
+            (
+                Component(
+                    name=name,
+                    kind="web",
+                    image="a",
+                    ports=(Port(port=rng.choice((80, 81)), publish="exact" if port else "no", host_port=port),),
+                ),
+                "".join(rng.choices("pqr", k=rng.randint(1, 2))),
+            )
+            for name, port in zip(names, host_ports, strict=True)
+        ]
+        pairs = [(a, b) for a in names for b in names if a < b and rng.random() < 0.4]
+        edges = [Edge.model_validate({"from": a, "to": b}) for a, b in pairs]
+        await world.deploy(*placed, edges=edges, rolling_back=rng.random() < 0.3)
+        for id, provider in world.providers.items():
+            local = {c.name for c, ids in placed if id in ids}
+            published = {c.name: c.ports[0].host_port if c.name in local else None for c, _ in placed}
+            assert world.list_served(id) == (published if local else {})
+            indexes = {port.component: port.address_index for port in world.served.get(id, ())}
+            for spec, _ in provider.snapshot():
+                resolved = {name: spec.gateway_hosts[name] for name in names if name in spec.gateway_hosts}
+                assert resolved.items() <= indexes.items()
+                assert {*names} <= {*resolved, *local}
+        assert await world.deploy(*placed, edges=edges) == {}

@@ -650,3 +650,20 @@ async def test_new_component_joins_running_ones(
     await harness.import_and_analyze(source)
     plan = await harness.deploy(ChangeRequest(app="shop", components=components))
     assert [(op.component, op.provider_id) for op in plan.operations] == [("new", "two")]
+
+
+async def test_host_port_is_released_once_its_component_has_left_the_provider(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    async def list_claiming_providers() -> set[str]:
+        return {provider_id for provider_id, _ in await harness.store.ledger.list_app_ports("shop")}
+
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", server("web")))
+    await harness.deploy(ChangeRequest(app="shop"))
+    await harness.set_provider_status(one="unreachable", two="active")
+    moved = await harness.deploy(ChangeRequest(app="shop", cause="migrate", revision=1, avoid_providers=("one",)))
+    assert await list_claiming_providers() == {"one", "two"}, "the old instance may still bind its port"
+    await harness.store.instances.delete("iarnet-shop-web-r1-0", "one")
+    await harness.deploy(ChangeRequest(app="shop", cause="heal", revision=moved.revision))
+    assert await list_claiming_providers() == {"two"}
