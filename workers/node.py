@@ -188,7 +188,6 @@ async def _start_grpc_services(
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
-    adapters.sharing.allows_remote_access = lambda: service.membership.allow_remote_access
     service.on_membership_change = adapters.peer_providers.refresh
     following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
     await stack.enter_async_context(run_in_background(following, "providers of peers"))

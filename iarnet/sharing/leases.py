@@ -276,7 +276,7 @@ class LeaseService:
         if not lease.is_cleaned_up:
             for hook in self.cleanup_hooks:
                 await hook(lease)
-            await partition.remove_app(lease.app)
+            await partition.remove_app(lease.app, is_evicted=lease.state == "evicted")
             await self.accounting.release_all(lease)
             await self._secrets.delete(lease_secret_prefix(lease.id))
             others = await self.list_scope(lease.scope)

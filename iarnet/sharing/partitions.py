@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from weakref import WeakValueDictionary
 
 from iarnet.errors import NotFound
+from iarnet.models.peer_workloads import MAX_EPOCH
 from iarnet.models.provider import UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Resources
@@ -32,7 +33,10 @@ class Partition:
     _locks: WeakValueDictionary[str, asyncio.Lock] = field(default_factory=WeakValueDictionary)
 
     def lock(self, instance: str) -> asyncio.Lock:
-        """Return the lock that keeps an instance and its entry in the ledger in step."""
+        """Return the lock that keeps an instance and its entry in the ledger in step.
+
+        A borrower's calls queue here. The owner's removals do not, so they wait for at most one of them.
+        """
         return self._locks.setdefault(instance, asyncio.Lock())
 
     async def sample_usage(self) -> list[UsageSample]:
@@ -51,11 +55,13 @@ class Partition:
         """Remove an object on the owner's authority."""
         await self.provider.remove_managed_object(resource, await self.provider.get_newest_epoch(resource.app))
 
-    async def remove_app(self, app: str) -> None:
+    async def remove_app(self, app: str, *, is_evicted: bool = False) -> None:
         """Remove an application's instances and network on the owner's authority. Its volumes are kept."""
+        # An evicted borrower is still there, and could keep outbidding any epoch that it is allowed to use.
+        epoch = MAX_EPOCH + 1 if is_evicted else await self.provider.get_newest_epoch(app)
         instances = await self.provider.list_instances(self.owner, app)
-        await asyncio.gather(*(self.remove_instance(app, each.name) for each in instances))
-        await self.provider.release(app, await self.provider.get_newest_epoch(app))
+        await asyncio.gather(*(self.provider.remove(each.name, epoch) for each in instances))
+        await self.provider.release(app, epoch)
 
     async def list_objects(self, app: str, kind: str) -> list[ManagedResource]:
         """List an application's objects of one kind."""

@@ -2,11 +2,11 @@
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, TypeVar
 
-from iarnet.errors import Forbidden, InsufficientCapacity, InvalidInput, ProviderRefused, SpecMismatch
+from iarnet.errors import InsufficientCapacity, InvalidInput, ProviderRefused, SpecMismatch
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
@@ -35,37 +35,27 @@ _INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
 
 
 class MemberScopes:
-    """Implements `ProviderScopes`. `allows_remote_access` returns the current state of the owner's switch."""
+    """Implements `ProviderScopes`. The transport has applied the access lists and the remote-access switch."""
 
-    def __init__(self, leases: LeaseService, allows_remote_access: Callable[[], bool]) -> None:
+    def __init__(self, leases: LeaseService) -> None:
         self.leases = leases
-        self._allows_remote_access = allows_remote_access
 
     async def get_scope(self, member: Member, provider_id: str) -> "MemberScope":
-        """Return the member's scope and renew its leases.
-
-        Without remote access, a member that has leases can still observe, stop and remove what it has.
-        """
-        scope = Scope(origin_id=member.id, provider_id=provider_id)
-        found = MemberScope(member, scope, self.leases, self._allows_remote_access)
-        if not self._allows_remote_access() and not await self.leases.list_scope(scope):
-            found.require_remote_access()
-        await self.leases.renew(scope)
+        """Return the member's scope and renew its leases. Raises `NotFound`."""
+        found = MemberScope(member, Scope(origin_id=member.id, provider_id=provider_id), self.leases)
+        await self.leases.renew(found.scope)
         return found
 
 
 class MemberScope:
     """Implements `ProviderScope` for one request. Raises `NotFound` unless the provider is offered."""
 
-    def __init__(
-        self, member: Member, scope: Scope, leases: LeaseService, allows_remote_access: Callable[[], bool]
-    ) -> None:
+    def __init__(self, member: Member, scope: Scope, leases: LeaseService) -> None:
         self.scope = scope
         self.leases = leases
         self.partition = leases.partitions.get(scope)
         self.owner = self.partition.owner
         self._member = member
-        self._allows_remote_access = allows_remote_access
 
     @property
     def provider(self) -> "ScopedProvider":
@@ -74,7 +64,6 @@ class MemberScope:
 
     def hold_lease(self, app: str) -> AbstractAsyncContextManager[PeerLease]:
         """Return the context in which anything is created for an application. See `LeaseService.hold`."""
-        self.require_remote_access()
         return self.leases.hold(self.scope, self._member, _require_app_name(app))
 
     async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
@@ -84,13 +73,6 @@ class MemberScope:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
         return await _run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets))
-
-    def require_remote_access(self) -> None:
-        """Raise `Forbidden` if the owner has turned remote access off."""
-        if not self._allows_remote_access():
-            node = self.leases.policy.node
-            hint = f"Run `iarnet network remote-access on` on {node}."
-            raise Forbidden(f"Node {node} does not allow remote access.", where=node, hint=hint)
 
     def refuse(self, refusal: Refusal | None, component: str = "") -> None:
         """Raise `ProviderRefused` if there is a refusal."""
@@ -104,7 +86,7 @@ class MemberScope:
 
     async def _deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
         partition, accounting = self.partition, self.leases.accounting
-        async with self.hold_lease(spec.app) as lease, partition.lock(spec.name):
+        async with partition.lock(spec.name), self.hold_lease(spec.app) as lease:
             existing = await partition.provider.inspect(spec.name)
             # Before the reservation, which would otherwise shrink that of the existing instance.
             if existing and existing.spec_hash != spec.spec_hash:
@@ -168,7 +150,6 @@ class ScopedProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Load or pull an image into the scope."""
-        self._scope.require_remote_access()
         await self._provider.ensure_image(image, source)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
@@ -214,11 +195,13 @@ class ScopedProvider:
 
     async def stop(self, name: str) -> bool:
         """Stop one of the scope's instances. It keeps its resources, so that it can be restarted."""
-        return await self._provider.stop(_require_instance_name(name))
+        async with self._partition.lock(_require_instance_name(name)):
+            return await self._provider.stop(name)
 
     async def restart(self, name: str) -> Instance:
         """Restart one of the scope's instances."""
-        return await self._provider.restart(_require_instance_name(name))
+        async with self._partition.lock(_require_instance_name(name)):
+            return await self._provider.restart(name)
 
     async def inspect(self, name: str) -> Instance | None:
         """Return one of the scope's instances, or None."""
@@ -249,7 +232,6 @@ class ScopedProvider:
         self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
     ) -> ExecSession:
         """Start a command in one of the scope's instances."""
-        self._scope.require_remote_access()
         return await self._provider.execute(_require_instance_name(name), command, stdin=stdin, tty=tty)
 
     def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:

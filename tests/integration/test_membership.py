@@ -429,6 +429,16 @@ async def test_runtime_changes_override_settings_until_they_agree(site: Site) ->
     assert (node.credentials.access_lists.deny, node.membership.allow_remote_access) == ({"b"}, True)
 
 
+async def test_trusts_only_listed_members_with_secrets(site: Site) -> None:
+    node = await site.start_founder(trust=("b",))
+    await node.membership.change_list("trust", add=["id-c"])
+    await node.start(trust=("b",))
+    trusted = [name for name in "bcd" if node.membership.is_trusted_with_secrets(f"id-{name}", name)]
+    assert trusted == ["b", "c"]
+    await node.membership.change_list("trust", remove=["b"])
+    assert not node.membership.is_trusted_with_secrets("id-b", "b")
+
+
 @pytest.mark.parametrize("damage", ["missing key", "other key", "truncated state"])
 async def test_damaged_identity_is_refused_and_kept(site: Site, founder: Node, damage: str) -> None:
     key, state = founder.directory / "node.key", founder.directory / "membership.json"

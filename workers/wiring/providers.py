@@ -16,6 +16,7 @@ from iarnet.builds.lazy_builder import LazyImageBuilder
 from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import Capacity, Resources
+from iarnet.models.sharing import is_borrowed
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import Provider
@@ -282,10 +283,13 @@ class ProviderSupervisor:
     async def _require_unreachable(self, provider_id: str, apps: list[str]) -> None:
         names = ", ".join(apps)
         if await self._is_reachable(provider_id):
+            own = [app for app in apps if not is_borrowed(app)]
             raise Conflict(
                 f"Provider {provider_id} is still running {names}.",
                 where=provider_id,
-                hint=f"Stop or delete its apps first: iarnet stop {apps[0]}.",
+                hint=f"Stop or delete its apps first: iarnet stop {own[0]}."
+                if own
+                else "Evict the other members' applications first; see `iarnet leases ls`.",
             )
         log.warning("deleting instance records of an unreachable provider", provider=provider_id, apps=names)
 

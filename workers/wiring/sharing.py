@@ -1,7 +1,5 @@
 """Connects the parts that run other members' applications on this node's providers."""
 
-from collections.abc import Callable
-
 from temporalio.client import Client
 
 from activities.leases import notify_lease_workflow
@@ -16,12 +14,11 @@ from iarnet.store.base import Clock, Store
 
 
 class NodeSharing:
-    """The owner's side of running on a peer. Members are refused until `client` and the switch have been set.
+    """The owner's side of running on a peer.
 
     Attributes:
         scopes: What the handlers of members' calls use.
-        client: The connection to Temporal.
-        allows_remote_access: Returns the state of the owner's switch.
+        client: The connection to Temporal. It must be set before members can call.
     """
 
     def __init__(
@@ -29,10 +26,9 @@ class NodeSharing:
     ) -> None:
         policy = create_sharing_policy(settings)
         self.client: Client | None = None
-        self.allows_remote_access: Callable[[], bool] = lambda: False
         partitions = Partitions(providers, secrets, owner, policy)
         self.leases = LeaseService(store, secrets, partitions, policy, clock, self._notify)
-        self.scopes = MemberScopes(self.leases, lambda: self.allows_remote_access())
+        self.scopes = MemberScopes(self.leases)
 
     async def aclose(self) -> None:
         """Close the connections. Borrowed instances keep running."""

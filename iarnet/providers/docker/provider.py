@@ -324,6 +324,35 @@ class DockerProvider:
         self.info = self.info.model_copy(update=detected)
         return health
 
+    def create_partition(self, owner: str, secrets: SecretReader, shared_images: Sequence[str]) -> "DockerProvider":
+        """Return a provider for another member's objects. It has its own threads, and shares the gateway."""
+        partition = DockerProvider(
+            self.info,
+            self._engine.connection,
+            owner=owner,
+            secrets=secrets,
+            network_pool=self._network_pool,
+            publish_address=self._publish_address,
+            gateway=self._gateway,
+            gateway_image=self._gateway_image,
+            allowlist=self._allowlist,
+            route_image=self._route_image,
+            shared_images=shared_images,
+            clock=self._clock,
+        )
+        partition.gateway_container = self.gateway_container
+        partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
+        return partition
+
+    async def get_newest_epoch(self, app: str) -> int:
+        """Return the newest epoch that the engine has seen of the application."""
+        return await self._fence.get_newest(app)
+
+    async def remove_images(self) -> None:
+        """Remove the tags of a partition's images."""
+        if self._borrowed_images:
+            await self._borrowed_images.remove_all()
+
     async def ensure_gateway_image(self, source: ImageSource) -> None:
         """Fetch the gateway container's base image. Raises `ImageUnavailable` or `ProviderError`."""
         if self._gateway_image:

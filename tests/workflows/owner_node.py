@@ -1,0 +1,146 @@
+"""The owner's side of a node, with a real Docker engine, store and Temporal server, but without a network."""
+
+import asyncio
+import secrets
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from temporalio.client import Client
+
+from activities.input_claims import InputClaimActivities
+from activities.leases import LeaseActivities
+from iarnet.config.settings import Settings
+from iarnet.config.sharing import SharingSettings
+from iarnet.models.container import ContainerOptions
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.network import Member
+from iarnet.models.provider import ProviderState
+from iarnet.models.resources import GIB, MIB, Capacity, Resources
+from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sharing.leases import LeaseService
+from iarnet.sharing.scoped_provider import MemberScope
+from iarnet.store.sql import SqlStore
+from tests.contract.docker_engine import IMAGE, engine_url, sweeping_client
+from tests.stores import new_store
+from workers import pools
+from workers.payload_codec import create_data_converter
+from workers.temporal.input_authentication import InputAuthenticationInterceptor
+from workers.wiring.sharing import NodeSharing
+
+clock = partial(datetime.now, UTC)
+CAPACITY = Resources(cpu_millis=2000, memory_bytes=GIB)
+_KEY = b"k" * 32
+
+
+@dataclass
+class OwnerNode:
+    """A node that shares its engine. `name` is also its owner label."""
+
+    name: str
+    client: Client
+    store: SqlStore
+    secrets: EncryptedSecretStore
+    providers: ProviderRegistry
+    settings: Settings
+
+    def __post_init__(self) -> None:
+        self.sharing = self._create_sharing()
+
+    @property
+    def leases(self) -> LeaseService:
+        return self.sharing.leases
+
+    @property
+    def provider(self) -> Provider:
+        return self.providers.get(LOCAL_PROVIDER_ID)
+
+    async def get_scope(self, borrower: str = "ann") -> MemberScope:
+        member = Member(id=f"{borrower}-{self.name}", name=borrower, expires_at=clock())
+        return await self.sharing.scopes.get_scope(member, LOCAL_PROVIDER_ID)
+
+    @asynccontextmanager
+    async def run(self) -> AsyncIterator[None]:
+        """Run the workers as a new process would: only the store, the engine and Temporal keep their state."""
+        self.sharing = self._create_sharing()
+        shared = [InputClaimActivities(self.store.input_claims).claim_input]
+        local = [LeaseActivities(self.leases).check_lease]
+        groups = pools.ActivityGroups(shared=shared, node_local=local, watches=shared, builds=shared)
+        async with pools.run_workers(pools.create_workers(self.client, self.name, groups, self.secrets)):
+            await self.leases.recover()
+            yield
+
+    def _create_sharing(self) -> NodeSharing:
+        sharing = NodeSharing(self.settings, self.store, self.secrets, self.providers, self.name, clock)
+        sharing.client = self.client
+        return sharing
+
+
+@asynccontextmanager
+async def open_owner(client: Client, directory: Path, **sharing: Any) -> AsyncIterator[OwnerNode]:
+    """Yield a node with the given `sharing` settings, and remove what it leaves on the engine and in Temporal."""
+    name, url = f"t{secrets.token_hex(4)}", engine_url()
+    keyed: Any = {
+        "data_converter": create_data_converter(_KEY, client.namespace, clock),
+        "interceptors": [InputAuthenticationInterceptor()],
+    }
+    async with AsyncExitStack() as stack:
+        stack.enter_context(sweeping_client(url, name))
+        store = await new_store(directory / "iarnet.db", clock)
+        stack.push_async_callback(store.aclose)
+        secret_store = EncryptedSecretStore(store.secrets, _KEY)
+        providers = ProviderRegistry(node=name, owner=name, secrets=secret_store)
+        stack.push_async_callback(providers.aclose)
+        provider = await providers.discover_local_docker([url])
+        assert provider
+        capacity = Capacity(total=CAPACITY, used=Resources(), available=CAPACITY)
+        health = await provider.check_health()
+        await store.providers.save_state(
+            ProviderState(info=provider.info, status="active", capacity=capacity, health=health, seen_at=clock())
+        )
+        settings = Settings(data_dir=directory, node_name=name, sharing=SharingSettings(images=(IMAGE,), **sharing))
+        node = OwnerNode(name, Client(**client.config() | keyed), store, secret_store, providers, settings)
+        stack.push_async_callback(_clean_up, node)
+        yield node
+
+
+def build_spec(component: str = "web", *, app: str = "shop", memory_mib: int = 32, **fields: Any) -> InstanceSpec:
+    """Return the spec of an instance that does nothing and stops at once."""
+    defaults = {
+        "name": f"iarnet-{app}-{component}-r1-0",
+        "kind": "worker",
+        "owner": "the-controller",
+        "revision": 1,
+        "replica": 0,
+        "epoch": 1,
+        "image": IMAGE,
+        "command": ("sleep", "600"),
+        "resources": Resources(cpu_millis=100, memory_bytes=memory_mib * MIB),
+        "container": ContainerOptions(stop_grace_period_s=0),
+    }
+    return InstanceSpec.model_validate(defaults | {"app": app, "component": component} | fields)
+
+
+async def until(condition: Callable[[], Awaitable[object]]) -> None:
+    async with asyncio.timeout(90):
+        while not await condition():  # noqa: ASYNC110
+            await asyncio.sleep(0.05)
+
+
+async def _clean_up(node: OwnerNode) -> None:
+    for lease in await node.store.peer_leases.list():
+        handle = node.client.get_workflow_handle(lease.workflow_id)
+        if (await handle.describe()).close_time is None:
+            await handle.terminate()
+    for borrower in ("ann", "bob"):
+        partition = (await node.get_scope(borrower)).partition
+        for instance in await partition.provider.list_instances(partition.owner):
+            await partition.remove_instance(instance.app, instance.name)
+        await partition.provider.remove_images()
+    await node.sharing.aclose()
