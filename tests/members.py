@@ -17,6 +17,7 @@ from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
 from iarnet.network.membership.credentials import Credentials
 from iarnet.network.transport.listener import create_server_credentials
+from tests.integration.member_credentials import now
 from tests.network_credentials import InMemoryNetwork
 from workers.process.grpc_server import run_in_background
 from workers.wiring.network_modes import MemberMode
@@ -32,15 +33,12 @@ class RunningMember:
         allow_remote_access: The remote-access switch.
     """
 
-    def __init__(
-        self, network: InMemoryNetwork, credentials: Credentials, address: str, seeds: Sequence[str]
-    ) -> None:
+    def __init__(self, credentials: Credentials, address: str, seeds: Sequence[str]) -> None:
         self.credentials = credentials
         self.id, self.name = credentials.member.id, credentials.member.name
         self.address = address
         self.allow_remote_access = True
         self.calls, self.methods = NodePeerCalls(), PeerMethods()
-        self._clock = network.clock
         self._seeds = seeds
         self._stack = AsyncExitStack()
 
@@ -48,7 +46,7 @@ class RunningMember:
         settings = Settings.model_validate({"data_dir": Path("unused"), "gossip": {"preset": "local"}})
         info = NodeInfo(id=self.id, name=self.name)
         self.mode = MemberMode(
-            settings, info, self, self._clock, self.credentials, self.methods, lambda: self.allow_remote_access
+            settings, info, self, now, self.credentials, self.methods, lambda: self.allow_remote_access
         )
         if self.address:
             server = self.mode.create_server()
@@ -87,7 +85,7 @@ class Members:
         others = list(self._members)
         seeds = [other.address for other in others if other.address]
         credentials = self.network.add_member(name, admin=admin)
-        member = RunningMember(self.network, credentials, "127.0.0.1:0" if listens else "", seeds)
+        member = RunningMember(credentials, "127.0.0.1:0" if listens else "", seeds)
         self._members.append(member)
         self._stack.push_async_callback(member.stop)
         await member.start()

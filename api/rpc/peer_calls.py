@@ -36,7 +36,7 @@ from iarnet.rpc.peer_pb2 import ProviderCallRequest, StreamFrame
 MEMBER_LIMITS = {"open calls": 256, "open streams": 256, "buffered bytes": 128 * 1024 * 1024}
 """What one member may use at a time. A stream counts with the size of its largest message."""
 
-_CLOSE_TIMEOUT_S = 10.0
+_REFUSAL_TIMEOUT_S = 5.0
 
 
 class CallDispatcher:
@@ -150,18 +150,16 @@ class CallDispatcher:
 async def _run_stream(
     stream: MessageStream, handler: Callable[[bytes, PeerStream], Awaitable[None]], check: Callable[[], None]
 ) -> None:
-    refusal = None
+    # The caller ends the call. If this side did, gRPC would drop the result for a caller that is still sending.
     try:
         async with require_access(check):
             await stream.send_result(await _run_handler(stream, handler))
-    except IarnetError as error:
-        refusal = error
-    # The caller ends the call. If this side did, gRPC would drop the result for a caller that is still sending.
-    with suppress(TimeoutError):
-        async with asyncio.timeout(_CLOSE_TIMEOUT_S):
-            if refusal:
-                await stream.send_result(refusal)
             await stream.wait_closed()
+    except IarnetError as refusal:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_REFUSAL_TIMEOUT_S):
+                await stream.send_result(refusal)
+                await stream.wait_closed()
 
 
 async def _run_handler(

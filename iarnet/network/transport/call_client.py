@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 
 import grpc
@@ -47,17 +47,17 @@ class CallClient:
     ) -> bytes:
         """Call a member's method. See `PeerCalls.call`."""
         check_payload_size(len(payload), method)
-        try:
+        # The error is raised outside a handler, so that it does not keep the gRPC call and its connection alive.
+        with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s) as deadline:
                 if len(payload) > MAX_MESSAGE_BYTES:
                     async with self.open_stream(node_id, method, payload, provider_id=provider_id) as stream:
                         return await _receive_response(stream)
                 request = ProviderCallRequest(provider_id=provider_id, method=method, payload=payload)
                 return await self._call_unary(node_id, request, deadline.when() or 0.0)
-        except TimeoutError:
-            name = location.name if (location := self._locate(node_id)) else node_id
-            message = f"The node {name} did not answer the call {method} within {timeout_s:g} s."
-            raise NodeUnreachable(message, where=name, hint="See its status in `iarnet peers`, and retry.") from None
+        name = location.name if (location := self._locate(node_id)) else node_id
+        message = f"The node {name} did not answer the call {method} within {timeout_s:g} s."
+        raise NodeUnreachable(message, where=name, hint="See its status in `iarnet peers`, and retry.")
 
     @asynccontextmanager
     async def open_stream(
@@ -72,7 +72,9 @@ class CallClient:
                 connection = await stack.enter_async_context(self._pool.borrow(node_id, location))
                 stream = await self._start_stream(stack, connection, location.name, method, provider_id)
             await stack.enter_async_context(watch_access(check, stream.fail))
-            await stream.send(payload)
+            # An early error is raised by `receive`, after the messages that preceded it.
+            with suppress(IarnetError):
+                await stream.send(payload)
             yield stream
 
     async def _call_unary(self, node_id: str, request: ProviderCallRequest, deadline: float) -> bytes:
