@@ -29,6 +29,11 @@ def name_borrower_repository(owner: str) -> str:
     return BORROWED_IMAGE_PREFIX + _hash(owner)
 
 
+def name_borrowed_image(owner: str, image: str) -> str:
+    """Return the engine's tag for the image that the borrower with this owner label calls `image`."""
+    return f"{name_borrower_repository(owner)}:{_hash(image)}"
+
+
 class BorrowedImages:
     """Stores each image of the borrower `owner` under a tag of its own, and never moves any other tag.
 
@@ -40,6 +45,7 @@ class BorrowedImages:
         self, engine: DockerEngineClient, owner: str, shared: Sequence[str], allowlist: HostAllowlist
     ) -> None:
         self._engine = engine
+        self._owner = owner
         self._repository = name_borrower_repository(owner)
         self._shared = shared
         self._allowlist = allowlist
@@ -48,7 +54,7 @@ class BorrowedImages:
 
     def get_tag(self, image: str) -> str:
         """Return the engine's tag for the image that the borrower calls `image`."""
-        return f"{self._repository}:{_hash(image)}"
+        return name_borrowed_image(self._owner, image)
 
     async def ensure(self, image: str, source: ImageSource | None) -> None:
         """Make the image available to the borrower. Raises like `ImageFetcher.ensure`."""

@@ -1,0 +1,64 @@
+"""The placement candidates that gossip yields."""
+
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from iarnet.models.network import AdvertisedProvider, NodeInfo, Peer
+from iarnet.models.provider import ProviderInfo, ProviderState
+from iarnet.models.resources import Resources
+from iarnet.placement.capacity import free_resources
+from iarnet.providers.peer.discovered import describe_peer_providers
+
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+LOCAL = AdvertisedProvider(id="local-docker", type="docker", host="192.0.2.1")
+
+
+def create_peer(name: str, *providers: AdvertisedProvider, id: str = "", **changes: Any) -> Peer:
+    info = NodeInfo(id=id or f"id-{name}", name=name, providers=providers or (LOCAL,))
+    return Peer(**{"info": info, "status": "alive", "last_seen": NOW} | changes)
+
+
+def describe(*peers: Peer, known: Sequence[ProviderInfo] = ()) -> list[ProviderState]:
+    return describe_peer_providers(
+        peers, known, ["local-docker", "rack"], home="me", is_trusted=lambda id, name: name == "friend", now=NOW
+    )
+
+
+def list_ids(*peers: Peer, known: Sequence[ProviderInfo] = ()) -> list[str]:
+    return [state.info.id for state in describe(*peers, known=known)]
+
+
+def test_id_is_derived_from_the_names() -> None:
+    assert list_ids(create_peer("Box_1", LOCAL, LOCAL.model_copy(update={"id": "gpu"}))) == ["box-1", "box-1-gpu"]
+
+
+def test_taken_ambiguous_and_long_ids_get_a_hash() -> None:
+    twins = create_peer("twin", id="1"), create_peer("twin", id="2")
+    ids = list_ids(create_peer("rack"), create_peer("local-docker"), *twins, create_peer("x" * 80))
+    assert [id[:-9] for id in ids] == ["rack", "local-docker", "twin", "twin", "x" * 54]
+    assert len(set(ids)) == 5
+
+
+def test_id_stays_when_another_peer_takes_the_name() -> None:
+    first, second = create_peer("twin", id="1"), create_peer("twin", id="2")
+    known = [state.info for state in describe(first)]
+    assert [id == "twin" for id in list_ids(second, first, known=known)] == [False, True]
+
+
+def test_only_live_members_with_valid_provider_ids_are_candidates() -> None:
+    odd = create_peer("odd", LOCAL.model_copy(update={"id": "../x"}))
+    peers = create_peer("stranger", verified=False), create_peer("gone", status="dead"), odd
+    assert [(s.info.id, s.status) for s in describe(*peers, create_peer("slow", status="suspect"))] == [
+        ("slow", "unreachable")
+    ]
+
+
+def test_trust_is_this_nodes_decision() -> None:
+    assert [s.info.trusted_with_secrets for s in describe(create_peer("friend"), create_peer("b"))] == [True, False]
+
+
+def test_free_capacity_never_exceeds_the_total() -> None:
+    claims = {"total": Resources(memory_bytes=100), "available": Resources(memory_bytes=10**12)}
+    (state,) = describe(create_peer("liar", LOCAL.model_copy(update=claims)))
+    assert free_resources(state).memory_bytes == 100
