@@ -104,7 +104,8 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
 def test_secrets_go_only_to_a_trusted_peer(pair: Pair, repositories: Path) -> None:
     controller, app = pair.controller, f"secret-{pair.controller.name}"
     source = application(repositories / "secret", worker("one"))
-    deploy = ("deploy", source.url, "--name", app, "--secret", "one.env.TOKEN=only-for-friends")
+    controller.api("PUT", "/api/v1/secrets/shop/token", {"value": "only-for-friends"}).raise_for_status()
+    deploy = ("deploy", source.url, "--name", app, "--secret", "one.env.TOKEN=shop/token")
     refused = controller.cli(*deploy)
     assert (refused.code != 0, "trust" in refused.out + refused.err) == (True, True), refused
     assert find_container(pair.engine, f"iarnet-{app}-one-r1-0") == ""
