@@ -1,6 +1,7 @@
 """Host port allocation. Applications keep their ports across deployments; TCP and UDP are allocated separately."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from iarnet.errors import PortTaken
 from iarnet.models.component import Component
@@ -46,6 +47,7 @@ class HostPortAllocator:
             PortTaken: A required port is in use, or the pool is exhausted.
         """
         claims = await self._ledger.list_ports(provider.info.id)
+        pool, policy = self._select_range(provider)
         released_keys = _released_keys(app, components, claims, untouched)
         chosen: dict[str, int] = {}
         notes: list[str] = []
@@ -57,8 +59,8 @@ class HostPortAllocator:
                 fault_injection.crash_if_fault_armed("port.claimed")
                 claims[port, transport] = (app, key)
                 chosen[key] = port
-                if wanted and not self.policy.allows(wanted):
-                    notes.append(_range_warning(component.name, wanted, port, self._pool))
+                if wanted and not policy.allows(wanted):
+                    notes.append(_range_warning(component.name, wanted, port, pool))
                 elif publish == "prefer" and wanted and port != wanted:
                     host_port, host = (wanted, transport), require_host_ports(provider)
                     free = host_port not in claims and await host.is_host_port_free(*host_port)
@@ -76,6 +78,13 @@ class HostPortAllocator:
         await self._ledger.release_ports(app, keep=unchanged)
         for provider_id, key in claims.keys() - unchanged:
             await self._ledger.claim_port(provider_id, app, key, claims[provider_id, key])
+
+    def _select_range(self, provider: Provider) -> tuple[range, PublishPolicy]:
+        """Return the pool and the policy for a provider. On a peer, its owner's range applies."""
+        if limits := provider.info.capabilities.host_port_range:
+            pool = range(limits[0], limits[1] + 1)
+            return pool, replace(self.policy, ports=pool)
+        return self._pool, self.policy
 
     async def _allocate_one(
         self,
@@ -114,11 +123,12 @@ class HostPortAllocator:
                 app, key, wanted, (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
             )
         current = next((port for (port, _), holder in claims.items() if holder == (app, key)), None)
-        for port in filter(self.policy.allows, _candidates(wanted, current, self._pool)):
+        pool, policy = self._select_range(provider)
+        for port in filter(policy.allows, _candidates(wanted, current, pool)):
             if await try_claim(port):
                 return port
         raise PortTaken(
-            f"No free port in the range {self._pool.start}-{self._pool.stop - 1} on {provider.info.id}.",
+            f"No free port in the range {pool.start}-{pool.stop - 1} on {provider.info.id}.",
             where=key,
             hint="Widen docker.publish_ports, or stop another application.",
         )

@@ -56,6 +56,7 @@ class AdvertisedProvider(Value):
     architecture: _Text = ""
     labels: Annotated[dict[_Text, _Text], Field(max_length=32)] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+    share: Resources | None = Field(default=None, description="The most that one member may reserve.")
     total: Resources = Resources()
     available: Resources = Resources()
 

@@ -12,6 +12,8 @@ from iarnet.models.base import Value
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, Component, HealthCheck, Volume
 from iarnet.models.container import ContainerOptions
 from iarnet.models.instance import InstanceSpec
+from iarnet.models.provider import ProviderCapabilities
+from iarnet.models.resources import Resources
 
 PEER_CONTAINER_OPTIONS = (
     *("network", "hostname", "domain", "extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin"),
@@ -50,6 +52,18 @@ class Refusal(NamedTuple):
 
     field: str
     request: str
+
+
+def describe_shared_capabilities(
+    capabilities: ProviderCapabilities, limit: Resources, host_ports: range
+) -> ProviderCapabilities:
+    """Return what a provider offers to a member that may reserve `limit` and publish `host_ports`."""
+    restrictions = {
+        "container_options": PEER_CONTAINER_OPTIONS,
+        "gpu": capabilities.gpu and limit.gpu_millis > 0,
+        "host_port_range": (host_ports[0], host_ports[-1]),
+    }
+    return capabilities.model_copy(update=restrictions)
 
 
 def find_component_refusal(component: Component | InstanceSpec) -> Refusal | None:

@@ -14,6 +14,8 @@ ProviderStatus = Literal["active", "unreachable", "draining"]
 NetworkingKind = Literal["gateway", "direct"]
 ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
+_Port = Annotated[int, Field(ge=1, le=65535)]
+
 
 class ProviderCapabilities(Value):
     """The features that a provider supports. The protocols are those of `iarnet.providers.base`.
@@ -27,6 +29,7 @@ class ProviderCapabilities(Value):
         container_options: The fields of `ContainerOptions` that a component may set; null means all.
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+        host_port_range: The first and last host port that may be published, if a peer's owner sets them.
         lowest_port: The lowest port that the gateway may bind.
     """
 
@@ -42,6 +45,7 @@ class ProviderCapabilities(Value):
     container_options: tuple[str, ...] | None = None
     gateway: bool = False
     tunnels: bool = False
+    host_port_range: tuple[_Port, _Port] | None = None
     lowest_port: int = 1
     fencing: Literal["strong", "node", "none"] = "node"
 

@@ -14,6 +14,7 @@ from iarnet.config.sections import is_loopback, parse_address
 from iarnet.config.settings import Settings
 from iarnet.errors import InvalidConfig
 from iarnet.models.network import MAX_ADVERTISED_PROVIDERS, AdvertisedProvider, NodeInfo, NodeLoad
+from iarnet.models.peer_workloads import describe_shared_capabilities
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.placement.capacity import free_resources
@@ -83,7 +84,7 @@ async def describe_node(
             ),
             active_allocations=allocations,
         ),
-        providers=_advertise_providers(states, address, previous) if allow_remote_access else (),
+        providers=_advertise_providers(states, address, previous, settings) if allow_remote_access else (),
     )
 
 
@@ -129,19 +130,24 @@ def quantize(value: float, total: int, previous: int | None = None) -> int:
 
 
 def _advertise_providers(
-    states: Sequence[ProviderState], address: str, previous: NodeInfo | None
+    states: Sequence[ProviderState], address: str, previous: NodeInfo | None, settings: Settings
 ) -> tuple[AdvertisedProvider, ...]:
     last = {provider.id: provider.available for provider in previous.providers} if previous else {}
     node_host = parse_address(address).host if address else ""
-    return tuple(_advertise_provider(s, node_host, last.get(s.info.id)) for s in states[:MAX_ADVERTISED_PROVIDERS])
+    return tuple(
+        _advertise_provider(s, node_host, last.get(s.info.id), settings) for s in states[:MAX_ADVERTISED_PROVIDERS]
+    )
 
 
-def _advertise_provider(state: ProviderState, node_host: str, last: Resources | None) -> AdvertisedProvider:
+def _advertise_provider(
+    state: ProviderState, node_host: str, last: Resources | None, settings: Settings
+) -> AdvertisedProvider:
     info, total, free = state.info, state.capacity.total, free_resources(state)
     available = {
         key: quantize(getattr(free, key), getattr(total, key), getattr(last, key) if last else None)
         for key in ("cpu_millis", "memory_bytes", "storage_bytes")
     }
+    share = settings.sharing.to_resources()
     labels = ((k, v) for k, v in sorted(info.labels.items()) if max(len(k), len(v)) <= _MAX_TEXT_LENGTH)
     return AdvertisedProvider(
         id=info.id,
@@ -153,7 +159,8 @@ def _advertise_provider(state: ProviderState, node_host: str, last: Resources | 
         status=state.status,
         architecture=info.architecture[:_MAX_TEXT_LENGTH],
         labels=dict(islice(labels, _MAX_LABELS)),
-        capabilities=info.capabilities,
+        capabilities=describe_shared_capabilities(info.capabilities, share, settings.docker.port_range),
+        share=share,
         total=total,
         # GPUs are reserved, not measured, so their number does not fluctuate.
         available=Resources(**available, gpu_millis=free.gpu_millis),

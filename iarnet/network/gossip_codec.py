@@ -253,7 +253,7 @@ def _decode_info(encoded: bytes) -> NodeInfo:
     except ValidationError as error:
         raise _malformed_error(f"a node's description is invalid ({error.errors()[0]['type']})") from None
     # A value that a database cannot store would block the writes of all peers.
-    amounts = [info.resources, info.load, *(r for p in info.providers for r in (p.total, p.available))]
+    amounts = [info.resources, info.load, *(r for p in info.providers for r in (p.total, p.available, p.share) if r)]
     has_nul = b"\\u0000" in encoded.replace(b"\\\\", b"")
     if has_nul or any(value >= 2**63 for amount in amounts for value in vars(amount).values()):
         raise _malformed_error("a node's description has a NUL character or a number that is too large")

@@ -14,9 +14,9 @@ from iarnet.models.network import Member
 from iarnet.models.peer_workloads import (
     MAX_EPOCH,
     MAX_NETWORK_SIZE,
-    PEER_CONTAINER_OPTIONS,
     VOLUME_KEY,
     Refusal,
+    describe_shared_capabilities,
     find_probe_refusal,
     find_spec_refusal,
 )
@@ -136,11 +136,9 @@ class ScopedProvider:
         self._provider = scope.partition.provider
         self._owner = scope.owner
         info = scope.partition.shared.info
-        restrictions = {
-            "container_options": PEER_CONTAINER_OPTIONS,
-            "gpu": info.capabilities.gpu and scope.leases.policy.resources.gpu_millis > 0,
-        }
-        self.info = info.model_copy(update={"capabilities": info.capabilities.model_copy(update=restrictions)})
+        policy = scope.leases.policy
+        capabilities = describe_shared_capabilities(info.capabilities, policy.resources, policy.host_ports)
+        self.info = info.model_copy(update={"capabilities": capabilities})
 
     async def capacity(self) -> Capacity:
         """Return the borrower's share: its limit, or what others have left if that is less."""

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth, ProviderInfo, ProviderState
-from iarnet.models.resources import Capacity
+from iarnet.models.resources import Capacity, ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 
 _MAX_ID_LENGTH = 63
@@ -102,11 +102,12 @@ def _describe_state(info: ProviderInfo, peer: Peer, provider: AdvertisedProvider
     if status == "unreachable":
         problem = f"Node {peer.info.name} " + ("cannot reach it." if peer.status == "alive" else "does not answer.")
     hint = "See `iarnet peers ls`, and `iarnet providers ls` on that node." if problem else ""
-    used = provider.total.minus(provider.available)
+    total = ProviderLimits(**dict(provider.share)).cap(provider.total) if provider.share else provider.total
+    used = total.minus(provider.available)
     return ProviderState(
         info=info,
         status=status,
-        capacity=Capacity(total=provider.total, used=used, available=provider.total.minus(used)),
+        capacity=Capacity(total=total, used=used, available=total.minus(used)),
         health=ProviderHealth(reachable=not problem, problem=problem, hint=hint),
         seen_at=now,
         is_advertised=True,

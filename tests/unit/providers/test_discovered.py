@@ -62,3 +62,10 @@ def test_free_capacity_never_exceeds_the_total() -> None:
     claims = {"total": Resources(memory_bytes=100), "available": Resources(memory_bytes=10**12)}
     (state,) = describe(create_peer("liar", LOCAL.model_copy(update=claims)))
     assert free_resources(state).memory_bytes == 100
+
+
+def test_free_capacity_never_exceeds_the_share_of_one_member() -> None:
+    total = Resources(memory_bytes=100)
+    claims = {"total": total, "available": total, "share": Resources(memory_bytes=30)}
+    (state,) = describe(create_peer("box", LOCAL.model_copy(update=claims)))
+    assert free_resources(state).memory_bytes == 30
