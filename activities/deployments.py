@@ -8,7 +8,7 @@ from activities.node_selection import NodeSelector
 from activities.prepare.revisions import revert_overrides
 from iarnet.analysis_service.base import is_analysis_current
 from iarnet.analysis_service.cache import find_analysis
-from iarnet.errors import ConfirmationRequired, GatewayError, NotFound, VolumeUnavailable
+from iarnet.errors import ConfirmationRequired, GatewayError, NotFound, StopUnconfirmed, VolumeUnavailable
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
@@ -18,6 +18,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
+from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.observability.tracing import get_trace_id
 from iarnet.planning.override_merge import get_requested_variables
 from iarnet.runtime import fault_injection
@@ -165,11 +166,24 @@ class DeploymentRecordActivities:
             fault_injection.crash_if_fault_armed("revision.running")
         else:
             await apps.set_status(deployment.app, _app_status(finish, running), deployment.epoch)
+        await self._report_waiting_components(finish)
         if finish.reverted_overrides:
             app = await apps.get(deployment.app)
             last = await self._store.revisions.get(app.name, app.revision)
             before = last.settings if last else AppOverrides()
             await apps.set_overrides(app.name, revert_overrides(app.settings, before, finish.reverted_overrides))
+
+    async def _report_waiting_components(self, finish: FinishChangeInput) -> None:
+        """Mark a deployed application as degraded if components wait for a provider, and say for which."""
+        deployment = finish.deployment
+        app = await self._store.apps.get(deployment.app)
+        if finish.kind != "deploy" or app.status == "stopped":
+            return
+        waiting = await load_waiting_components(self._store, app.name, app.revision)
+        if waiting:
+            await self._store.apps.set_status(app.name, "degraded", deployment.epoch)
+        for each in waiting:
+            await self._add_event(deployment, "app.degraded", each.description)
 
     def _published_urls(self, running: list[Instance], services: list[Service]) -> dict[str, tuple[str, str | None]]:
         """Return each component's URL and `host_ip`, whether published by its instances or by the gateway."""
@@ -200,8 +214,9 @@ def _app_status(finish: FinishChangeInput, running: list[Instance]) -> AppStatus
     is_unconfirmed = finish.failure is not None and finish.failure.code == ConfirmationRequired.__name__
     if finish.status == "failed" and not is_unconfirmed:
         # The instances stay with their data, and the health watch heals the application when the provider is back.
-        awaits_data = finish.failure is not None and finish.failure.code == VolumeUnavailable.__name__
-        return "degraded" if awaits_data and running and finish.deployment.previous_revision else "failed"
+        codes = (VolumeUnavailable.__name__, StopUnconfirmed.__name__)
+        is_waiting = finish.failure is not None and finish.failure.code in codes
+        return "degraded" if is_waiting and running and finish.deployment.previous_revision else "failed"
     if finish.deployment.previous_revision:
         return "running" if running else "stopped"
     # The application never ran. Instances from this change are removed, at the latest when their provider is back.

@@ -13,6 +13,7 @@ from iarnet.models.activity_io import RestartInput, RestartResult, VerifyInstanc
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
+from iarnet.planning.failover import has_successor
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
@@ -95,7 +96,7 @@ class RecoveryActivities:
     async def _heal(self, target: RestartInput) -> RestartResult:
         async with self._removal_locks.get(target.instance):
             spec = await self._get_spec(target)
-            if spec is None or spec.kind == "job":
+            if spec is None or spec.kind == "job" or await self._was_replaced_by_force(target, spec):
                 return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             before = await provider.inspect(target.instance)
@@ -113,6 +114,17 @@ class RecoveryActivities:
         """Return the instance's spec, or None if it has no record on its provider."""
         recorded = await self._store.instances.list(provider_id=target.provider_id, names=[target.instance])
         return await self._store.instances.get_spec(target.instance) if recorded else None
+
+    async def _was_replaced_by_force(self, target: RestartInput, spec: InstanceSpec) -> bool:
+        """Check for a singleton or an instance with volumes whose successor exists. The two must not both run."""
+        rows = await self._store.instances.list(app=target.app)
+        own = (row for row in rows if (row.name, row.provider_id) == (target.instance, target.provider_id))
+        if not (replaced := next((row for row in own if has_successor(row, rows)), None)):
+            return False
+        app = await self._store.apps.get(target.app)
+        revision = await self._store.revisions.get(app.name, app.revision or spec.revision)
+        component = revision.get_component(spec.component) if revision else None
+        return bool(replaced.volumes or (component and component.singleton))
 
     async def _start(self, provider: Provider, spec: InstanceSpec) -> Instance:
         """Suspend traffic to the instance and start it again. Raise `NotFound` if it takes a change to do that."""

@@ -11,6 +11,7 @@ from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.networking import NetworkingRequest, NetworkPlan, NetworkPlanner
+from activities.prepare.placement import PlacementResult, RevisionPlacer
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.errors import (
@@ -19,6 +20,7 @@ from iarnet.errors import (
     InsufficientCapacity,
     PayloadTooLarge,
     ProviderUnavailable,
+    StopUnconfirmed,
     VolumeUnavailable,
 )
 from iarnet.models.activity_io import PrepareChangeInput
@@ -29,10 +31,8 @@ from iarnet.models.lease import Lease
 from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
-from iarnet.models.workflow_io import SelectProvidersRequest
+from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
 from iarnet.placement.capacity import allocatable_resources
-from iarnet.placement.scheduler import place_components
-from iarnet.planning.data_location import pin_demands_to_data, select_demands
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
 from iarnet.planning.image_pulls import add_image_pull_operations
@@ -52,9 +52,7 @@ from iarnet.planning.plan_notes import (
 from iarnet.planning.public_urls import https_urls_by_port
 from iarnet.planning.resource_demands import (
     deployment_leases,
-    placement_demand,
-    selection_lease,
-    without_own_reservations,
+    selection_leases,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import Providers
@@ -108,11 +106,13 @@ class PlanningActivities:
             snapshot = await load_app_snapshot(self._store, self._providers, self._owner, prepare.request.app)
             target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
             async with self._revert_if_refused(prepare, target):
-                plan = await (
-                    self._plan_deployment(prepare, target, snapshot)
-                    if target
-                    else self._plan_teardown(prepare, snapshot)
-                )
+                if target:
+                    placed = self._place(prepare, target.revision, snapshot)
+                    if _moves_instance_name(target.revision, placed.placement, snapshot):
+                        target = await self._revisions.renumber_target(target)
+                    plan = await self._plan_deployment(prepare, target, placed, snapshot)
+                else:
+                    plan = await self._plan_teardown(prepare, snapshot)
                 plan = _assign_batches(_assign_task_queues(plan, snapshot, prepare.deployment.node))
                 _check_size(plan)
             if target and not prepare.dry_run:  # only now, so that a refused request stores nothing
@@ -127,12 +127,12 @@ class PlanningActivities:
         snapshot = await load_app_snapshot(self._store, self._providers, self._owner, request.app)
         latest = await self._revisions.resolve_latest(request.app)
         scope = dependency_closure(request.components, [c.name for c in latest.components], latest.edges)
-        placement = self._place((), latest, snapshot, scope or None)
+        placer = RevisionPlacer(ChangeRequest(app=request.app), latest, snapshot, self._candidate_providers(snapshot))
+        placement = placer.place(scope or None).placement
         if request.reserve:
-            chosen = {a.component: a.provider_id for a in placement.assignments}
-            requested = [(c, chosen[c.name]) for c in latest.components if c.name in chosen]
             until = self._clock() + timedelta(seconds=_SELECTION_LEASE_S)
-            await self._reserve([selection_lease(request, c, provider, until) for c, provider in requested], snapshot)
+            leases = [lease for c in latest.components for lease in selection_leases(request, c, placement, until)]
+            await self._reserve(leases, snapshot)
         return placement
 
     @asynccontextmanager
@@ -156,7 +156,9 @@ class PlanningActivities:
 
     async def _plan_teardown(self, prepare: PrepareChangeInput, snapshot: AppStateSnapshot) -> Plan:
         """Plan the removal of all instances of the application."""
-        active = [s.info.id for s in self._candidate_providers(snapshot) if s.status == "active"]
+        active = [
+            s.info.id for s in self._candidate_providers(snapshot) if s.info.id in snapshot.used & snapshot.active
+        ]
         release = {id: await self._volumes_to_delete(prepare, id, snapshot) for id in active}
         operations, kept = diff_instances(
             InstanceDiffInput(
@@ -200,16 +202,11 @@ class PlanningActivities:
         return tuple(sorted(keys | {each.key for each in snapshot.volumes if each.provider_id == provider_id}))
 
     async def _plan_deployment(
-        self, prepare: PrepareChangeInput, target: TargetRevision, snapshot: AppStateSnapshot
+        self, prepare: PrepareChangeInput, target: TargetRevision, placed: PlacementResult, snapshot: AppStateSnapshot
     ) -> Plan:
         revision = target.revision
         request = prepare.request
-        names = [c.name for c in revision.components]
-        scope = dependency_closure(request.components, names, revision.edges) if request.components else None
-        try:
-            placement = self._place(request.avoid_providers, revision, snapshot, scope)
-        except (InsufficientCapacity, VolumeUnavailable) as error:
-            raise _retryable_in_rollback(prepare, snapshot, error) from None
+        placement, scope = placed.placement, placed.scope
         network = await self._plan_network(prepare, revision, placement, snapshot, scope)
         desired = [
             DesiredInstance(spec, provider_id, target.builds.get(spec.component))
@@ -230,6 +227,7 @@ class PlanningActivities:
                 scope=scope,
                 unreachable=snapshot.unreachable,
                 restart=() if prepare.compensation else request.restart,
+                singletons={c.name for c in revision.components if c.singleton},
                 force_replace=network.stale_components,
             )
         )
@@ -249,6 +247,7 @@ class PlanningActivities:
             placement=placement,
             notes=(
                 *target.notes,
+                *placed.notes,
                 *network.notes,
                 *runtime_detected_value_notes(request.observed),
                 *rollback_override_notes(revision.number, target.deferred_overrides),
@@ -258,7 +257,9 @@ class PlanningActivities:
                 *unenforced_storage_notes(revision.components),
                 *downtime_notes(operations),
                 *port_handover_notes(operations),
-                *unremovable_instance_notes(snapshot.actual, snapshot.unreachable),
+                *unremovable_instance_notes(
+                    (i for i in snapshot.actual if scope is None or i.component in scope), snapshot.unreachable
+                ),
             ),
             warnings=await self._revisions.list_warnings(revision) if prepare.dry_run else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
@@ -267,34 +268,19 @@ class PlanningActivities:
     def _candidate_providers(self, snapshot: AppStateSnapshot) -> list[ProviderState]:
         """Exclude providers that only other nodes can reach. Inactive ones stay, so placement can report why."""
         local_ids = {provider.info.id for provider in self._providers.all()}
+        # A peer's provider is attached on first use.
+        local_ids |= {id for id, s in snapshot.states.items() if s.info.node_id and s.info.home == self._node}
         return [s for s in snapshot.states.values() if s.info.id in local_ids or s.status != "active"]
 
-    def _place(
-        self, avoid: Sequence[str], revision: Revision, snapshot: AppStateSnapshot, scope: set[str] | None
-    ) -> Placement:
-        """Place all components on one provider, because traffic cannot cross providers.
-
-        If the application already runs on a reachable provider, it stays there and new components join it.
-        """
-        current_provider = {
-            i.component: i.provider_id
-            for i in snapshot.actual
-            if i.provider_id not in {*avoid, *snapshot.unreachable}
-        }
-        if app_provider := next(reversed(current_provider.values()), None):
-            current_provider = {c.name: app_provider for c in revision.components} | current_provider
-        requested = [c for c in revision.components if scope is None or c.name in scope]
-        # Without instances, only the data shows where the application is, including that of other components.
-        located = requested if app_provider else revision.components
-        demands = {c.name: placement_demand(c, current_provider.get(c.name)) for c in located}
-        demands = pin_demands_to_data(demands, located, snapshot.volumes, snapshot.active - {*avoid})
-        demands = select_demands(demands, [c.name for c in requested])
-        states = [s for s in self._candidate_providers(snapshot) if s.info.id not in avoid]
-        return place_components(
-            [[demands[name] for name in sorted(demands)]] if demands else [],
-            without_own_reservations(states, snapshot.actual, demands),
-            app=revision.app,
-        )
+    def _place(self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot) -> PlacementResult:
+        request, names = prepare.request, [c.name for c in revision.components]
+        scope = dependency_closure(request.components, names, revision.edges) if request.components else None
+        if prepare.compensation:
+            request = request.model_copy(update={"force": False})
+        try:
+            return RevisionPlacer(request, revision, snapshot, self._candidate_providers(snapshot)).place(scope)
+        except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:
+            raise _retryable_in_rollback(prepare, snapshot, error) from None
 
     async def _plan_network(
         self,
@@ -329,6 +315,15 @@ class PlanningActivities:
 
 def _deletes_data(prepare: PrepareChangeInput) -> bool:
     return prepare.kind == "delete" and not prepare.request.keep_data
+
+
+def _moves_instance_name(revision: Revision, placement: Placement, snapshot: AppStateSnapshot) -> bool:
+    """Check whether a replica leaves a provider on which its instance has the name that the new one would get."""
+    return any(
+        i.revision == revision.number
+        and placement.get_provider_id(i.component, i.replica) not in (None, i.provider_id)
+        for i in snapshot.actual
+    )
 
 
 def _retryable_in_rollback(

@@ -19,6 +19,7 @@ from iarnet.models.activity_io import FollowProviderInput, ProviderEventBatch, R
 from iarnet.models.app import App, AppEvent
 from iarnet.models.watch_state import AutoRestartHold, HealthWatchState
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.planning.drift import CHANGING_STATUSES
 from iarnet.providers.base import Providers
 from iarnet.store.base import Clock, Store
@@ -95,9 +96,9 @@ class WatchActivities:
 
     @activity.defn
     async def mark_recovered(self, name: str) -> None:
-        """Mark a degraded application as running again. Any other status is left unchanged."""
+        """Mark a degraded application as running again, unless components wait for a provider."""
         app = await self._store.apps.get(name)
-        if app.status == "degraded":
+        if app.status == "degraded" and not await load_waiting_components(self._store, name, app.revision):
             await self._store.apps.set_status(name, "running", app.epoch)
             await self._add_event(name, "", "", "app.recovered", "all crash-looping instances have recovered")
 

@@ -14,7 +14,7 @@ IarnetError
 ├── NotFound 404
 ├── Conflict 409
 │   └── AlreadyExists, ChangeInProgress, PortTaken, SpecMismatch, StaleEpoch, VolumeUnavailable,
-│       ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked
+│       StopUnconfirmed, ConfirmationRequired, ClockSkew, ProtocolMismatch, MembershipRevoked
 ├── SourceError 502 (retryable)
 │   └── RepositoryNotFound 404, RefNotFound 404, AccessDenied 403, SourceTooLarge 413
 ├── BuildFailed 422
@@ -184,6 +184,10 @@ class PortTaken(Conflict):
 
 class VolumeUnavailable(Conflict):
     """A component's data is on a provider that cannot be used now."""
+
+
+class StopUnconfirmed(Conflict):
+    """A singleton cannot be replaced, because its instance may still run on an unreachable provider."""
 
 
 class ConfirmationRequired(Conflict):

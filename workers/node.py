@@ -328,6 +328,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
             gateway=settings.gateway.enabled,
             gateway_image=get_gateway_image(settings),
             allowlist=HostAllowlist(settings.builds.allowed_hosts),
+            region=settings.agent.region,
+            local_labels=settings.docker.labels,
         ),
     )
     stack.push_async_callback(providers.aclose)

@@ -78,8 +78,13 @@ class HealthWatch:
         self._pending |= {e.instance.name: e for e in batch.events if e.kind in _FAILURE_EVENTS}
         if batch.status == "unreachable":
             self._unreachable.add(batch.provider_id)
+            # A rollback would target the same revision on the same providers, so what could be moved stays.
             self._pending_change = ChangeRequest(
-                app=self._app, cause="migrate", fetch=False, avoid_providers=tuple(sorted(self._unreachable))
+                app=self._app,
+                cause="migrate",
+                fetch=False,
+                on_failure="hold",
+                avoid_providers=tuple(sorted(self._unreachable)),
             )
         if batch.status == "active":
             self._unreachable.discard(batch.provider_id)

@@ -93,6 +93,12 @@ class RevisionResolver:
             return await self._prepare_restart(target, prepare.request.restart)
         return target
 
+    async def renumber_target(self, target: TargetRevision) -> TargetRevision:
+        """Give a stored revision a new number, so that its instances can start next to those that exist."""
+        return (
+            target if target.is_new else replace(target, revision=await self._renumber(target.revision), is_new=True)
+        )
+
     async def discard_target(self, target: TargetRevision) -> None:
         """Delete the secrets that were generated for a refused request. No instance has used them."""
         for name in target.generated_secrets:

@@ -1,7 +1,7 @@
 """Snapshot of an application's actual state, taken before planning."""
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from iarnet.models.app import Revision
@@ -10,11 +10,12 @@ from iarnet.models.lease import HostPort
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
-from iarnet.providers.base import Providers
+from iarnet.providers.base import Provider, Providers
 from iarnet.store.base import Store
 
 # Other endpoints were draining when their change ended. If their instances are kept, they are admitted again.
 _ADMITTED_STATES = ("active", "suspended")
+_RECENT_CHANGES = 10
 
 
 @dataclass(frozen=True)
@@ -32,6 +33,7 @@ class AppStateSnapshot:
         routes: User-defined routes.
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
+        used: IDs of the providers that may have something of the application. No other provider is asked.
     """
 
     states: dict[str, ProviderState]
@@ -44,6 +46,7 @@ class AppStateSnapshot:
     routes: tuple[Route, ...] = ()
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
+    used: frozenset[str] = frozenset()
 
     @property
     def active(self) -> set[str]:
@@ -80,11 +83,22 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     app, states, volumes = await asyncio.gather(
         store.apps.get(name), _load_provider_states(store), store.volumes.list(name)
     )
-    actual, previous, last_epoch, services, endpoints, routes = await asyncio.gather(
-        _list_instances(store, providers, owner, name, states),
+    rows, services, deployments = await asyncio.gather(
+        store.instances.list(app=name),
+        store.traffic.list_services(name),
+        store.deployments.list(name, limit=_RECENT_CHANGES),
+    )
+    used = {*(r.provider_id for r in rows), *(s.provider_id for s in services), *(v.provider_id for v in volumes)}
+    # A failed start may leave a volume without a record. A peer's provider cleans up by itself.
+    attempted = {row.provider_id for each in deployments if each.progress for row in each.progress.components}
+    used |= {id for id in attempted if id in states and not states[id].info.node_id}
+    reachable = [
+        p for p in providers.all() if p.info.id in used & states.keys() and states[p.info.id].status == "active"
+    ]
+    actual, previous, last_epoch, endpoints, routes = await asyncio.gather(
+        _list_instances(reachable, owner, name, rows),
         store.revisions.get(app.name, app.revision),
         store.deployments.get_last_successful_epoch(name),
-        store.traffic.list_services(name),
         store.traffic.list_endpoints(name),
         store.traffic.list_routes(name),
     )
@@ -100,6 +114,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         routes=tuple(routes),
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
+        used=frozenset(used),
     )
 
 
@@ -108,19 +123,18 @@ async def _load_provider_states(store: Store) -> dict[str, ProviderState]:
 
 
 async def _list_instances(
-    store: Store, providers: Providers, owner: str, app: str, states: dict[str, ProviderState]
+    providers: Sequence[Provider], owner: str, app: str, rows: Sequence[Instance]
 ) -> list[Instance]:
-    """List the instances, from the providers that are reachable and from the store for the others.
+    """List the instances, from `providers` and from the stored `rows` for the other providers.
 
     Recorded instances that a provider does not have are included, so that the plan deletes their records. They were
     never created because a change was interrupted, or they disappeared, as finished jobs may. They are listed first,
     so that running instances take precedence in deciding a component's provider.
     """
-    local = {p.info.id: p for p in providers.all()}
-    reachable = [id for id, state in states.items() if state.status == "active" and id in local]
-    found = [instance for id in reachable for instance in await local[id].list_instances(owner, app)]
+    reachable = {provider.info.id for provider in providers}
+    listed = await asyncio.gather(*(provider.list_instances(owner, app) for provider in providers))
+    found = [instance for instances in listed for instance in instances]
     existing = {(instance.name, instance.provider_id) for instance in found}
-    rows = await store.instances.list(app=app)
     recorded = {(row.name, row.provider_id) for row in rows}
     # An unrecorded instance is marked lost, so the plan either records and adopts it or removes it.
     found = [i if (i.name, i.provider_id) in recorded else i.model_copy(update={"state": "lost"}) for i in found]

@@ -31,6 +31,7 @@ from iarnet.errors import (
     NotFound,
     NothingToRun,
     PrerequisiteMissing,
+    StopUnconfirmed,
     VolumeUnavailable,
 )
 from iarnet.models.app import App, Revision
@@ -63,7 +64,13 @@ class RetryAccepted(RunAccepted):
     operation_id="planApp",
     summary="Plan a deployment",
     responses=error_responses(
-        NotFound, NothingToRun, MissingVariable, InsufficientCapacity, VolumeUnavailable, PrerequisiteMissing
+        NotFound,
+        NothingToRun,
+        MissingVariable,
+        InsufficientCapacity,
+        VolumeUnavailable,
+        StopUnconfirmed,
+        PrerequisiteMissing,
     ),
     dependencies=[require("app.deploy", "app")],
 )

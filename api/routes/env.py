@@ -23,6 +23,7 @@ from iarnet.errors import (
     NotFound,
     NothingToRun,
     PrerequisiteMissing,
+    StopUnconfirmed,
     VolumeUnavailable,
 )
 from iarnet.models.app import App, AppOverrides
@@ -99,7 +100,7 @@ async def list_variables(app: AppName, context: ContextDep) -> VariableList:
     status_code=202,
     responses=error_responses(
         *(NotFound, ChangeInProgress, PrerequisiteMissing, InvalidComponent, NothingToRun, MissingVariable),
-        *(InsufficientCapacity, VolumeUnavailable),
+        *(InsufficientCapacity, VolumeUnavailable, StopUnconfirmed),
     ),
     dependencies=[require("app.configure", "app"), require("app.deploy", "app")],
 )
@@ -122,7 +123,7 @@ async def patch_variables(
     is_running = await _is_running(store, state)
     if state.revision:
         # A stopped application needs no capacity until it starts.
-        with suppress(*(() if is_running else (InsufficientCapacity, VolumeUnavailable))):
+        with suppress(*(() if is_running else (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed))):
             dry_run = await starter.plan(request)
             await runs.result(dry_run.workflow_id, dry_run.run_id, Plan)
     async with overrides.store_secrets(context.secrets):

@@ -17,6 +17,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
     Volume,
 )
@@ -82,6 +83,8 @@ class DetectedComponent(Value):
     ejection: OutlierDetection | None = None
     volumes: tuple[Volume, ...]
     replicas: int = 1
+    singleton: bool = False
+    placement: PlacementConstraints | None = None
     user: str | None = None
     capabilities: tuple[str, ...] = ()
     working_dir: str | None = None

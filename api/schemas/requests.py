@@ -28,7 +28,7 @@ OverrideKey = Annotated[
     str,
     StringConstraints(
         pattern=r"^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?"
-        r"\.(env\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|file\.[A-Za-z0-9][A-Za-z0-9_.-]{0,127}|((health|limits|ejection)\.)?[a-z_]{1,40})$"
+        r"\.(env\.[A-Za-z_][A-Za-z0-9_.-]{0,255}|file\.[A-Za-z0-9][A-Za-z0-9_.-]{0,127}|((health|limits|ejection|placement)\.)?[a-z_]{1,40})$"
     ),
 ]
 OverrideValue = Annotated[str, StringConstraints(pattern=r"^[^\x00]*$", max_length=65_536)]
@@ -138,6 +138,11 @@ class ChangeBody(VariablesBody):
         "none, to the latest import.",
     )
     orphan_volumes: StrictBoolean = Field(default=False, description=_ORPHAN_VOLUMES)
+    force: StrictBoolean = Field(
+        default=False,
+        description="Replace components that wait for an unreachable provider. Their volumes start empty, and a "
+        "singleton may run twice.",
+    )
 
 
 class RetryBody(VariablesBody):

@@ -22,6 +22,8 @@ from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.variables import get_app_variables
+from iarnet.monitoring.waiting_components import load_waiting_components
+from iarnet.planning.failover import WaitingComponent
 from iarnet.store.base import Store
 
 ComponentState = Literal["idle", "changing", "running", "degraded", "completed", "stopped", "failed"]
@@ -32,6 +34,7 @@ class ComponentView(Value):
     """Status of a component.
 
     `state` compares running instances with `replicas`; `phase` and `detail` describe a deployment in progress.
+    For a `degraded` component, `detail` may instead name the unreachable provider that it waits for.
     `on_all_interfaces` lists the `addresses` that are not limited to one address of the host. `traffic` is null if
     the gateway has proxied no traffic to it.
     """
@@ -102,6 +105,7 @@ class AppRecords:
     instances: list[Instance]
     services: list[Service]
     hosts: dict[str, str]
+    waiting: tuple[WaitingComponent, ...] = ()
 
 
 async def load_app_view(context: ApiContext, name: str) -> AppView:
@@ -140,6 +144,9 @@ async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str
         instances=instances,
         services=await store.traffic.list_services(app.name),
         hosts=provider_hosts,
+        waiting=tuple(await load_waiting_components(store, app.name, app.revision))
+        if app.status == "degraded"
+        else (),
     )
 
 
@@ -210,11 +217,12 @@ def _build_component_view(records: AppRecords, component: Component) -> Componen
     revision = records.revision
     published = [a for i in own for a in _direct_addresses(i, component, records.hosts)]
     published += _gateway_addresses(records, own)
+    waiting = next((each.description for each in records.waiting if each.component == component.name), "")
     return ComponentView(
         **component.model_dump(include={"name", "kind", "language", "framework", "replicas"}),
-        state=_state(records.app, component, own, progress),
+        state="degraded" if waiting else _state(records.app, component, own, progress),
         phase=progress.phase if progress else "",
-        detail=(progress.output or progress.detail) if progress else "",
+        detail=waiting or ((progress.output or progress.detail) if progress else ""),
         provider_id=own[0].provider_id if own else "",
         image=(revision.images.get(component.name) if revision else None) or component.image or "",
         resources=component.resources,

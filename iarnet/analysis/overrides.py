@@ -28,6 +28,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
 )
 from iarnet.models.container import ContainerOptions
@@ -37,9 +38,15 @@ from iarnet.models.variables import ALL_COMPONENTS, COMPOSE_SETTINGS, format_var
 HEALTH_FIELDS = ("type", "path", "service", "port", "command", "interval", "timeout", "start_period", "retries")
 LIMIT_FIELDS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_FIELDS = ("after", "for", "percent")
+PLACEMENT_FIELDS = ("provider", "region", "labels", "spread")
 _INVALID_VALUE_HINT = "Set a different value, or an empty value to remove the override."
 _BACKING_KINDS = ("database", "cache", "queue")
-_GROUPS = {"health": HEALTH_FIELDS, "limits": LIMIT_FIELDS, "ejection": EJECTION_FIELDS}
+_GROUPS = {
+    "health": HEALTH_FIELDS,
+    "limits": LIMIT_FIELDS,
+    "ejection": EJECTION_FIELDS,
+    "placement": PLACEMENT_FIELDS,
+}
 
 
 def apply_overrides(analysis: Analysis, overrides: AppOverrides) -> Analysis:
@@ -140,6 +147,10 @@ def _apply_override(component: Component, field: str, value: str, key: str) -> C
             return _update(component, limits=_override_limits(component, field.removeprefix("limits."), value))
         if field.startswith("ejection."):
             return _update(component, ejection=_override_ejection(component, field.removeprefix("ejection."), value))
+        if field.startswith("placement."):
+            return _update(
+                component, placement=_override_placement(component, field.removeprefix("placement."), value)
+            )
         return _update(component, **_FIELD_SETTERS[field](component, value))
     except ValidationError as error:
         first = error.errors()[0]
@@ -275,6 +286,27 @@ def _override_ejection(component: Component, field: str, value: str) -> OutlierD
     return OutlierDetection.model_validate(facts | changed)
 
 
+def _override_placement(component: Component, field: str, value: str) -> PlacementConstraints:
+    """Change one constraint. Lists are separated by commas, and `any` lifts a declared constraint."""
+    facts = (component.placement or PlacementConstraints()).model_dump()
+    items = [] if value.strip() == "any" else [item.strip() for item in value.split(",")]
+    if field == "spread":
+        facts["spread"] = _parse_boolean(value)
+    elif field == "labels":
+        if not all("=" in item for item in items):
+            raise ValueError(f"{value[:60]!r} is not a list of labels, such as disk=ssd,zone=a.")
+        facts["labels"] = dict(item.split("=", 1) for item in items)
+    else:
+        facts[f"{field}s"] = items
+    return PlacementConstraints.model_validate(facts)
+
+
+def _parse_boolean(value: str) -> bool:
+    if value.strip().lower() not in ("true", "false"):
+        raise ValueError(f"{value[:60]!r} is neither true nor false.")
+    return value.strip().lower() == "true"
+
+
 def _parse_integer(value: str) -> int:
     if not re.fullmatch(r"\s*[0-9]{1,9}\s*", value):
         raise ValueError(f"{value[:60]!r} is not an integer.")
@@ -283,6 +315,7 @@ def _parse_integer(value: str) -> int:
 
 _FIELD_SETTERS: dict[str, Callable[[Component, str], dict[str, Any]]] = {
     "replicas": lambda _, value: {"replicas": _parse_integer(value)},
+    "singleton": lambda _, value: {"singleton": _parse_boolean(value)},
     "kind": _override_kind,
     "image": lambda _, value: {"image": value, "build": None},
     "command": _override_command,

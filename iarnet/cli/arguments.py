@@ -17,10 +17,11 @@ REVISION_PATTERN = r"r?(?P<revision>[0-9]{1,9})"
 _SET_HELP = (
     "Set an override, such as web.replicas=2 or api.env.DEBUG=1. It is stored unencrypted; an empty "
     "value removes it. Repeatable. KEY is COMPONENT.env.NAME or COMPONENT.FIELD, where FIELD is one "
-    "of: replicas, kind, image, command, entrypoint, port, publish, cpu, memory, storage, gpu, user, "
+    "of: replicas, singleton, kind, image, command, entrypoint, port, publish, cpu, memory, storage, gpu, user, "
     "working_dir, capabilities, drain_timeout, stop_grace_period; "
     "health.type, .path, .service, .port, .command, .interval, .timeout, .start_period, "
-    ".retries; limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent."
+    ".retries; limits.connections, .pending, .requests, .retries; ejection.after, .for, .percent; "
+    "placement.provider, .region, .labels, .spread."
 )
 
 AppArgument = Annotated[str, typer.Argument(metavar="APP", help="Application name.", show_default=False)]
@@ -60,6 +61,14 @@ FetchOption = Annotated[
     bool, typer.Option("--fetch/--no-fetch", help="Fetch the latest commit first, or keep the running commit.")
 ]
 DetachOption = Annotated[bool, typer.Option("--detach", "-d", help="Return without waiting for the result.")]
+ForceOption = Annotated[
+    bool,
+    typer.Option(
+        "--force",
+        help="Replace components that wait for an unreachable provider. Their volumes start empty, and a singleton "
+        "may run twice.",
+    ),
+]
 OrphanVolumesOption = Annotated[
     bool, typer.Option("--orphan-volumes", help="Deploy even if data is left behind. No volume is deleted.")
 ]

@@ -248,6 +248,7 @@ class DockerSettings(Value):
         default="",
         description="engine URL, such as `unix:///var/run/docker.sock`; empty detects it, `none` disables it",
     )
+    labels: dict[str, str] = Field(default={}, description="labels of the local engine, for placement constraints")
     network_pool: Annotated[str, AfterValidator(_validate_network_pool)] = Field(
         default="10.210.0.0/16", description="IPv4 range from which each application's subnet is allocated"
     )

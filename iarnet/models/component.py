@@ -174,10 +174,27 @@ class BuildSpec(Value):
     overlay: tuple[tuple[str, str], ...] = ()
 
 
+_PlacementText = Annotated[str, StringConstraints(pattern=r"^[^\x00-\x1f\x7f]+$", max_length=255)]
+
+
+class PlacementConstraints(Value):
+    """Restrictions on where a component runs. An empty field restricts nothing.
+
+    A provider must be one of `providers`, be in one of `regions`, and have all `labels`. `spread` distributes the
+    replicas evenly over the nodes of the eligible providers.
+    """
+
+    providers: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
+    regions: tuple[_PlacementText, ...] = Field(default=(), max_length=64)
+    labels: dict[_PlacementText, _PlacementText] = Field(default={}, max_length=32)
+    spread: bool = False
+
+
 class Component(Value):
     """A deployable part of an application. Exactly one of `image` and `build` is set.
 
     `aliases` are additional host names by which other components reach it. `files` are copied into its container.
+    A `singleton` never has two instances that run at the same time.
     """
 
     name: ComponentName
@@ -199,6 +216,8 @@ class Component(Value):
     volumes: tuple[Volume, ...] = ()
     image_volumes: ImageVolumes = ImageVolumes()
     replicas: int = Field(default=1, ge=0, le=100)
+    singleton: bool = False
+    placement: PlacementConstraints | None = None
     user: str | None = None
     capabilities: tuple[str, ...] = ()
     working_dir: str | None = None

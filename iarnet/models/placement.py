@@ -1,20 +1,42 @@
 """Placement decisions: which provider runs each component, and why."""
 
 from iarnet.models.base import ComponentName, Value
+from iarnet.models.component import PlacementConstraints
 from iarnet.models.resources import Resources
 
 
 class PlacementDemand(Value):
-    """Requirements for placing one component. `pinned` restricts it to a single provider."""
+    """Requirements for placing one component.
+
+    Attributes:
+        resources: What each replica needs.
+        architecture: The CPU architecture of its image, if known.
+        container_options: The fields of `ContainerOptions` that it sets.
+        pinned: The only provider that may run it.
+        replica_pins: The only provider that may run a replica, by replica number.
+        current: The usable providers that have an instance of a replica, by replica number, the preferred one first.
+        has_grown: It needs more resources than its existing instances have.
+    """
 
     component: ComponentName
     resources: Resources
     replicas: int = 1
     needs_volumes: bool = False
     needs_publish: bool = False
-    labels: dict[str, str] = {}
+    needs_secrets: bool = False
+    architecture: str = ""
+    container_options: tuple[str, ...] = ()
+    constraints: PlacementConstraints = PlacementConstraints()
     pinned: str | None = None
     pinned_because: str = ""
+    replica_pins: dict[int, str] = {}
+    current: dict[int, tuple[str, ...]] = {}
+    has_grown: bool = False
+
+    @property
+    def is_spread(self) -> bool:
+        """Whether it has several replicas that are to run on different nodes."""
+        return self.constraints.spread and self.replicas > 1
 
 
 class ProviderScore(Value):
@@ -50,6 +72,11 @@ class ProviderAssignment(Value):
     rejections: tuple[ProviderRejection, ...] = ()
     reason: str = ""
 
+    @property
+    def provider_ids(self) -> tuple[str, ...]:
+        """The sorted IDs of the providers that run its replicas."""
+        return tuple(sorted({self.provider_id, *self.replica_providers}))
+
 
 class Placement(Value):
     """The provider assignments of all components, and the policy that produced them."""
@@ -60,15 +87,16 @@ class Placement(Value):
     @property
     def provider_ids(self) -> tuple[str, ...]:
         """The sorted IDs of all providers that run a replica."""
-        return tuple(sorted({id for a in self.assignments for id in (a.provider_id, *a.replica_providers)}))
+        return tuple(sorted({id for a in self.assignments for id in a.provider_ids}))
 
     def get_provider_id(self, component: str, replica: int = 0) -> str | None:
         """Return the ID of the provider assigned to a replica, or None if its component is not placed."""
         assignment = next((a for a in self.assignments if a.component == component), None)
         if assignment is None:
             return None
-        return assignment.replica_providers[replica] if assignment.replica_providers else assignment.provider_id
+        providers = assignment.replica_providers
+        return providers[replica] if replica < len(providers) else assignment.provider_id
 
     def list_components(self, provider_id: str) -> list[str]:
         """Return the names of the components that have a replica on a provider."""
-        return [a.component for a in self.assignments if provider_id in (a.provider_id, *a.replica_providers)]
+        return [a.component for a in self.assignments if provider_id in a.provider_ids]

@@ -77,7 +77,8 @@ class ChangeRequest(WorkflowRequest):
     app's overrides; an empty value removes an override unless its key is in `empty_settings`. The `on_failure` policy
     `auto` means `rollback` if an older revision is running, and `hold` otherwise. `orphan_volumes` confirms that the
     deployment may leave data behind. `restart` names components whose instances are replaced even if they are
-    unchanged; they get the current values of their secrets.
+    unchanged; they get the current values of their secrets. `force` replaces the components that wait for an
+    unreachable provider.
     """
 
     app: AppName
@@ -96,6 +97,7 @@ class ChangeRequest(WorkflowRequest):
     avoid_providers: tuple[str, ...] = ()
     keep_data: bool = True
     orphan_volumes: bool = False
+    force: bool = False
     request_id: str = ""
 
     def to_analyze_request(self, commit: str) -> AnalyzeRequest:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
-from iarnet.models.resources import GIB, MIB
+from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.placement.capacity import enforced_resources, free_resources
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
@@ -20,15 +20,33 @@ def filter_by_status(demands: Sequence[PlacementDemand], state: ProviderState) -
 def filter_by_pinned_provider(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject every provider except the one that a component is pinned to."""
     for demand in demands:
-        if demand.pinned and demand.pinned != state.info.id:
-            return f"{demand.component} is pinned to {demand.pinned}: {demand.pinned_because}"
+        for pinned in (demand.pinned, *demand.replica_pins.values()):
+            if pinned and pinned != state.info.id:
+                return f"{demand.component} is pinned to {pinned}: {demand.pinned_because}"
+    return None
+
+
+def filter_by_provider_id(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that a component's constraints do not list."""
+    for demand in demands:
+        if (allowed := demand.constraints.providers) and state.info.id not in allowed:
+            return f"{demand.component} requires provider {' or '.join(allowed)}"
+    return None
+
+
+def filter_by_region(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider outside the required regions."""
+    for demand in demands:
+        if (allowed := demand.constraints.regions) and state.info.region not in allowed:
+            actual = state.info.region or "none"
+            return f"{demand.component} requires region {' or '.join(allowed)}, provider has {actual}"
     return None
 
 
 def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider that lacks a required label."""
     for demand in demands:
-        for key, value in demand.labels.items():
+        for key, value in demand.constraints.labels.items():
             if state.info.labels.get(key) != value:
                 return (
                     f"{demand.component} requires label {key}={value}, provider has "
@@ -38,13 +56,36 @@ def filter_by_labels(demands: Sequence[PlacementDemand], state: ProviderState) -
 
 
 def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
-    """Reject a provider that does not support volumes or published ports when a component needs them."""
+    """Reject a provider that lacks volumes, published ports or a container option that a component needs."""
     supported = state.info.capabilities
     for demand in demands:
         if demand.needs_volumes and not supported.volumes:
             return f"{demand.component} needs a volume, but the provider does not support volumes"
         if demand.needs_publish and not supported.publish_ports:
             return f"{demand.component} publishes a port, but the provider cannot publish ports"
+        known = demand.container_options if supported.container_options is None else supported.container_options
+        if unsupported := [name for name in demand.container_options if name not in known]:
+            return f"{demand.component} sets {', '.join(unsupported)}, which the provider does not support"
+    return None
+
+
+def filter_by_architecture(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that cannot execute a component's image."""
+    for demand in demands:
+        if demand.architecture and demand.architecture != state.info.architecture:
+            actual = state.info.architecture or "unknown"
+            return f"the image of {demand.component} is built for {demand.architecture}, provider is {actual}"
+    return None
+
+
+def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a provider that is not trusted with secrets for a component that uses any."""
+    for demand in demands:
+        if demand.needs_secrets and not state.info.trusted_with_secrets:
+            return (
+                f"{demand.component} uses secrets, and the provider's node is not trusted with them (run `iarnet "
+                f"network trust {state.info.node_id}`)"
+            )
     return None
 
 
@@ -60,6 +101,11 @@ def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState
             return f"{demand.component} requests {requested / 1000:g} cores, provider has {cores / 1000:g}"
     shortages = (_describe_shortage(kind, demands, state) for kind in enforced_resources(state))
     return "; ".join(filter(None, shortages)) or None
+
+
+def sum_resources(demands: Sequence[PlacementDemand]) -> Resources:
+    """Return what all replicas of the demands need."""
+    return sum((demand.resources * demand.replicas for demand in demands), Resources())
 
 
 def largest_resource_demand(demands: Sequence[PlacementDemand], kind: str = "memory_bytes") -> PlacementDemand:
@@ -100,8 +146,13 @@ def _total_demand(demand: PlacementDemand, kind: str) -> int:
 PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("status", filter_by_status),
     ("pinned", filter_by_pinned_provider),
+    ("provider", filter_by_provider_id),
+    ("region", filter_by_region),
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),
+    ("architecture", filter_by_architecture),
+    ("secrets", filter_by_trust),
+    # Last, so that a provider that is rejected for its resources is known to pass all other filters.
     ("resources", filter_by_resources),
 )
 

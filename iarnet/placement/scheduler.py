@@ -1,25 +1,14 @@
 """The placement scheduler. It is deterministic for a given snapshot and records the reason for each choice."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from iarnet.errors import InsufficientCapacity
-from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignment, ProviderRejection
+from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignment
 from iarnet.models.provider import ProviderState
-from iarnet.models.resources import Resources
-from iarnet.placement.capacity import enforced_resources, free_resources
-from iarnet.placement.filters import count_fitting_replicas, find_provider_rejection, largest_resource_demand
-from iarnet.placement.scorers import score_provider
-
-_NO_PROVIDER_HINT = (
-    "Start Docker on this machine, or connect a provider with `iarnet providers add`. `iarnet "
-    "providers ls` lists them."
-)
-_SMALL_OVERRIDES = {
-    "memory_bytes": "memory=128Mi",
-    "storage_bytes": "storage=1Gi",
-    "gpu_millis": "gpu=0",
-    "cpu_millis": "cpu=0.1",
-}
+from iarnet.placement.failure import build_placement_error
+from iarnet.placement.filters import find_provider_rejection
+from iarnet.placement.ranking import MAX_EXPLAINED_PROVIDERS, Ranking, rank_providers
+from iarnet.placement.splitting import NO_TUNNELS, SplitScheduler, get_failure_domain
 
 
 def place_components(
@@ -27,105 +16,125 @@ def place_components(
     providers: Sequence[ProviderState],
     policy: str = "fit",
     app: str = "APP",
+    *,
+    anchors: Sequence[ProviderState] = (),
+    preferred: Collection[str] = (),
 ) -> Placement:
-    """Choose a provider for each group of components.
+    """Choose a provider for each replica of an application's components.
 
-    A group stays together because its components reach each other by name, and names resolve only within a provider's
-    network. Groups are placed largest first, and each choice counts as reserved for the following ones.
+    The application stays together and where it runs. If capacity, constraints or spreading prevent that, it is split
+    among the providers with tunnels. If that is impossible too, it moves as a whole.
+
+    Args:
+        groups: The demands. Those of a group run on the same provider.
+        providers: The candidates, without the reservations of what is being placed.
+        policy: The name of the scorers' weights.
+        app: The application's name, for hints.
+        anchors: The providers of the application's other components, which the placed ones must be able to reach.
+        preferred: IDs of further providers that the application uses.
 
     Raises:
-        InsufficientCapacity: No provider can host a group. The error gives each provider's rejection, and a command
-            for `app` that requests less.
+        InsufficientCapacity: There is no placement. The error gives each provider's rejection and a next step.
     """
-    states = {state.info.id: state for state in providers}
-    assignments: list[ProviderAssignment] = []
-    for group in sorted(groups, key=lambda g: (-_total_resources(g).memory_bytes, g[0].component)):
-        chosen = _place_group(group, list(states.values()), policy, app)
-        assignments += chosen
-        state = states[chosen[0].provider_id]
-        states[state.info.id] = state.model_copy(update={"reserved": state.reserved + _total_resources(group)})
-    return Placement(assignments=tuple(assignments), policy=policy)
+    demands = [demand for group in groups for demand in group]
+    if not demands:
+        return Placement(policy=policy)
+    homes = {*(state.info.id for state in anchors), *(id for demand in demands for id in _list_homes(demand))}
+    homes = homes or set(preferred)
+    linked = {s.info.id for s in providers if s.status == "active" and s.info.capabilities.tunnels}
+    obstacles = _find_obstacles(providers, anchors)
+    ranking = rank_providers(demands, providers, policy, preferred=(homes,), obstacles=obstacles)
+    if len(homes) == 1 and not homes & linked and ranking.get_rejecting_filter(min(homes)) == "resources":
+        # A shortage never moves a whole application, because all its addresses would change.
+        pin = {"pinned": min(homes), "pinned_because": "already running there"}
+        demands = [demand if demand.pinned else demand.model_copy(update=pin) for demand in demands]
+        raise _build_error(demands, rank_providers(demands, providers, policy), providers, app)
+    stays_together = ranking.scores and homes <= {ranking.eligible[0]} and not any(d.is_spread for d in demands)
+    can_split = len(linked | {s.info.id for s in anchors}) > 1 and all(s.info.capabilities.tunnels for s in anchors)
+    if can_split and not stays_together:
+        try:
+            assignments = SplitScheduler(providers, policy, app, homes).place(groups)
+            return Placement(assignments=tuple(assignments), policy=policy)
+        except InsufficientCapacity:
+            if not ranking.scores:
+                raise
+    if not ranking.scores:
+        raise _build_error(demands, ranking, providers, app)
+    return Placement(assignments=_assign_together(demands, ranking, homes), policy=policy)
 
 
-def _place_group(
-    group: Sequence[PlacementDemand], states: Sequence[ProviderState], policy: str, app: str
-) -> list[ProviderAssignment]:
-    verdicts = [(state, find_provider_rejection(group, state)) for state in states]
-    rejections = tuple(rejection for _, rejection in verdicts if rejection)
-    scores = sorted(
-        (score_provider(group, state, policy) for state, rejection in verdicts if not rejection),
-        key=lambda s: (-s.total, s.provider_id),
-    )
-    if not scores:
-        too_small = [state for state, rejection in verdicts if rejection and rejection.filter == "resources"]
-        raise _capacity_error(group, rejections, _capacity_hint(group, too_small, app))
-    reason = _placement_reason(group, len(scores), len(states))
-    return [
-        ProviderAssignment(
+def list_unspread_demands(
+    placement: Placement, demands: Collection[PlacementDemand], states: Mapping[str, ProviderState]
+) -> list[PlacementDemand]:
+    """Return the demands whose replicas are to be spread but are all on one node."""
+    nodes = {
+        a.component: {get_failure_domain(states[id].info) for id in a.provider_ids} for a in placement.assignments
+    }
+    return [demand for demand in demands if demand.is_spread and len(nodes[demand.component]) == 1]
+
+
+def require_tunnels_for_spreading(
+    demand: PlacementDemand, chosen: ProviderState, providers: Sequence[ProviderState], app: str
+) -> None:
+    """Raise `InsufficientCapacity` if only the lack of tunnels keeps all replicas on the node of `chosen`."""
+    replica = [demand.model_copy(update={"replicas": 1})]
+    elsewhere = (s for s in providers if get_failure_domain(s.info) != get_failure_domain(chosen.info))
+    eligible = [state for state in elsewhere if not find_provider_rejection(replica, state)]
+    if eligible and (detail := _describe_missing_tunnels([chosen, *eligible])):
+        raise InsufficientCapacity(
+            f"The replicas of {demand.component} cannot be spread. {detail}",
+            where=f"{demand.component}.placement.spread",
             component=demand.component,
-            provider_id=scores[0].provider_id,
-            scores=tuple(scores),
-            rejections=rejections,
-            reason=reason,
+            hint=f"Add a provider with tunnels, or run `iarnet retry {app} --set "
+            f"{demand.component}.placement.spread=false`.",
         )
-        for demand in group
-    ]
 
 
-def _placement_reason(group: Sequence[PlacementDemand], eligible: int, known: int) -> str:
-    if pinned := next((d for d in group if d.pinned), None):
-        return f"{pinned.component} stays on its provider: {pinned.pinned_because}"
-    together = f", with {len(group) - 1} other component(s)" if len(group) > 1 else ""
-    return f"best of {eligible} eligible provider(s) ({known} known){together}"
+def _list_homes(demand: PlacementDemand) -> list[str]:
+    """Return the providers where the demand's replicas have their data or, without any, their instances."""
+    if demand.pinned:
+        return [demand.pinned]
+    running = {replica: ids[0] for replica, ids in demand.current.items()}
+    return list((running | demand.replica_pins).values())
 
 
-def _capacity_error(
-    group: Sequence[PlacementDemand], rejections: Sequence[ProviderRejection], capacity_hint: str
+def _find_obstacles(providers: Sequence[ProviderState], anchors: Sequence[ProviderState]) -> dict[str, str]:
+    """Return why each provider that cannot exchange traffic with all anchors cannot."""
+    obstacles: dict[str, str] = {}
+    for info in (state.info for state in providers):
+        others = [anchor.info for anchor in anchors if anchor.info.id != info.id]
+        if isolated := [other.id for other in others if not other.capabilities.tunnels]:
+            obstacles[info.id] = f"the rest of the application is on {isolated[0]}, which has no tunnels"
+        elif others and not info.capabilities.tunnels:
+            obstacles[info.id] = NO_TUNNELS
+    return obstacles
+
+
+def _assign_together(
+    demands: Sequence[PlacementDemand], ranking: Ranking, homes: Collection[str]
+) -> tuple[ProviderAssignment, ...]:
+    chosen = ranking.eligible[0]
+    if pinned := next((d for d in demands if d.pinned or d.replica_pins), None):
+        reason = f"{pinned.component} stays on its provider: {pinned.pinned_because}"
+    elif chosen in homes:
+        reason = "the application is already there"
+    else:
+        known = len(ranking.scores) + len(ranking.rejections)
+        together = f", with {len(demands) - 1} other component(s)" if len(demands) > 1 else ""
+        reason = f"best of {len(ranking.scores)} eligible provider(s) ({known} known){together}"
+    return tuple(ranking.to_assignment(demand.component, [chosen], reason) for demand in demands)
+
+
+def _build_error(
+    demands: Sequence[PlacementDemand], ranking: Ranking, providers: Sequence[ProviderState], app: str
 ) -> InsufficientCapacity:
-    """Build the capacity error, naming the component with the largest demand first."""
-    biggest = largest_resource_demand(group)
-    names = ", ".join(d.component for d in (biggest, *(d for d in group if d is not biggest)))
-    reasons = "; ".join(f"{r.provider_id}: {r.reason.rstrip('.')}" for r in rejections)
-    all_inactive = all(r.filter == "status" for r in rejections)
-    return InsufficientCapacity(
-        f"No provider can host {names}: {reasons}." if rejections else f"No provider is available for {names}.",
-        where=names,
-        component=biggest.component,
-        hint=_NO_PROVIDER_HINT if all_inactive else capacity_hint,
+    active = [state for state in providers if state.status == "active"]
+    is_divisible = len(active) > 1 and sum(demand.replicas for demand in demands) > 1
+    return build_placement_error(
+        demands, ranking, providers, app, _describe_missing_tunnels(active) if is_divisible else ""
     )
 
 
-def _capacity_hint(group: Sequence[PlacementDemand], states: Sequence[ProviderState], app: str) -> str:
-    """Return the hint for a capacity error. `states` are the providers rejected for lack of resources."""
-    if len({demand.pinned for demand in group if demand.pinned}) > 1:
-        return f"An application must run on one provider. Run `iarnet stop {app}`, then deploy it again."
-    advice = (
-        f"Request less (`iarnet retry {app} --set {_smaller_override(group, states)}`), free" if states else "Free"
-    )
-    return f"{advice} up capacity, or add a provider."
-
-
-def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[ProviderState]) -> str:
-    """Return a `KEY=VALUE` override that reduces the demand for the scarce resource."""
-    cores = max(state.capacity.total.cpu_millis for state in states)
-    if oversized := next((d for d in group if d.resources.cpu_millis > cores), None):
-        return f"{oversized.component}.cpu={cores / 1000:g}"
-    requested = _total_resources(group)
-    lacking = (
-        k
-        for k in _SMALL_OVERRIDES
-        if all(
-            k in enforced_resources(state) and getattr(requested, k) > getattr(free_resources(state), k)
-            for state in states
-        )
-    )
-    kind = next(lacking, "memory_bytes")
-    biggest, fit = (
-        largest_resource_demand(group, kind),
-        max(count_fitting_replicas(group, state, kind) for state in states),
-    )
-    return f"{biggest.component}.{f'replicas={fit}' if 0 < fit < biggest.replicas else _SMALL_OVERRIDES[kind]}"
-
-
-def _total_resources(group: Sequence[PlacementDemand]) -> Resources:
-    return sum((d.resources * d.replicas for d in group), Resources())
+def _describe_missing_tunnels(states: Sequence[ProviderState]) -> str:
+    ids = [state.info.id for state in states if not state.info.capabilities.tunnels][:MAX_EXPLAINED_PROVIDERS]
+    return f"An application can span only providers with tunnels; these have none: {', '.join(ids)}." if ids else ""

@@ -36,16 +36,22 @@ def score_provider_origin(demands: Sequence[PlacementDemand], state: ProviderSta
     return _ORIGIN_SCORES[state.info.origin]
 
 
+def score_ownership(demands: Sequence[PlacementDemand], state: ProviderState) -> float:
+    """Score this node's providers above those of peers, whose owners may evict what runs there."""
+    return float(state.info.origin != "discovered")
+
+
 PLACEMENT_SCORERS: Mapping[str, PlacementScorer] = {
     "fit": score_best_fit,
     "spread": score_idle_cpu,
     "latency": score_latency,
     "origin": score_provider_origin,
+    "own": score_ownership,
 }
 
 PLACEMENT_POLICIES: Mapping[str, Mapping[str, float]] = {
-    "fit": {"fit": 1.0, "spread": 0.5, "latency": 0.2, "origin": 0.1},
-    "spread": {"spread": 1.0, "latency": 0.2, "origin": 0.1},
+    "fit": {"fit": 1.0, "spread": 0.5, "latency": 0.2, "origin": 0.1, "own": 2.0},
+    "spread": {"spread": 1.0, "latency": 0.2, "origin": 0.1, "own": 2.0},
 }
 
 

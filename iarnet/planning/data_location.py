@@ -1,9 +1,9 @@
 """The provider that holds a component's data."""
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
-from iarnet.errors import VolumeUnavailable
 from iarnet.models.component import Component
+from iarnet.models.instance import Instance
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.volume import VolumeRecord, build_volume_key, parse_image_volume_key
 
@@ -19,42 +19,51 @@ def is_volume_of(component: Component, key: str) -> bool:
     return holder is not None and holder[0] == owner and holder[1] < component.replicas
 
 
-def select_demands(demands: Mapping[str, PlacementDemand], names: Collection[str]) -> dict[str, PlacementDemand]:
-    """Return the named demands. Unpinned ones follow a pinned demand that is left out, to stay on its provider."""
-    other = next((d for name, d in demands.items() if d.pinned and name not in names), None)
-    pin = {"pinned": other.pinned, "pinned_because": "the application's data is there"} if other else {}
-    return {name: demands[name] if demands[name].pinned else demands[name].model_copy(update=pin) for name in names}
+def find_data_locations(
+    component: Component, records: Sequence[VolumeRecord], instances: Sequence[Instance]
+) -> dict[int, VolumeRecord]:
+    """Return, for each replica that has data, a volume on the provider that holds it.
 
-
-def pin_demands_to_data(
-    demands: Mapping[str, PlacementDemand],
-    components: Iterable[Component],
-    records: Sequence[VolumeRecord],
-    usable: Collection[str],
-) -> dict[str, PlacementDemand]:
-    """Return the demands by component name, each pinned to the provider that holds its volumes, if it has any.
-
-    If several providers do, the one where the component runs takes precedence, then the one that was used last.
-
-    Raises:
-        VolumeUnavailable: That provider is not in `usable`. On any other, the component would start without its data.
+    If several providers do, that of the replica's newest instance takes precedence, then the one that was used last.
     """
-    pinned = dict(demands)
+    own = [record for record in records if is_volume_of(component, record.key)]
+    newest = {
+        i.replica: i.provider_id for i in sorted(instances, key=lambda i: i.epoch) if i.component == component.name
+    }
+    locations: dict[int, VolumeRecord] = {}
+    for replica in range(max(1, component.replicas)):
+        # Replicas that share a declared volume are never apart.
+        if mounted := [r for r in own if component.volumes or _get_replica(r) == replica]:
+            provider_id = newest.get(0 if component.volumes else replica)
+            in_use = [record for record in mounted if record.provider_id == provider_id]
+            locations[replica] = max(in_use or mounted, key=lambda record: record.epoch)
+    return locations
+
+
+def pin_demand_to_data(demand: PlacementDemand, locations: Mapping[int, VolumeRecord]) -> PlacementDemand:
+    """Return the demand with each replica pinned to the provider of its volume in `locations`."""
+    if not locations:
+        return demand
+    pins = {replica: record.provider_id for replica, record in locations.items()}
+    reason = f"its volume {locations[min(locations)].key} is there"
+    if len(set(pins.values())) == 1 and len(pins) >= demand.replicas:
+        return demand.model_copy(update={"pinned": pins[min(pins)], "pinned_because": reason})
+    return demand.model_copy(update={"replica_pins": pins, "pinned_because": "its volumes are there"})
+
+
+def group_by_shared_volumes(components: Iterable[Component]) -> list[list[str]]:
+    """Return the sorted names of the components in groups that are connected by the volumes that they mount."""
+    groups: list[tuple[set[str], set[str]]] = []
     for component in components:
-        demand = demands[component.name]
-        own = [record for record in records if is_volume_of(component, record.key)]
-        if not own:
-            continue
-        record = max([r for r in own if r.provider_id == demand.pinned] or own, key=lambda r: r.epoch)
-        if record.provider_id not in usable:
-            raise VolumeUnavailable(
-                f"The data of {component.name} (volume {record.key}) is on provider {record.provider_id}, which is "
-                "unavailable.",
-                where=record.provider_id,
-                component=component.name,
-                hint=f"Restore {record.provider_id}. To give up the data instead, run `iarnet volumes rm "
-                f"{record.app}/{record.key} --force` and deploy again.",
-            )
-        reason = f"its volume {record.key} is there"
-        pinned[component.name] = demand.model_copy(update={"pinned": record.provider_id, "pinned_because": reason})
-    return pinned
+        names, keys = {component.name}, {build_volume_key(component.name, volume) for volume in component.volumes}
+        for other in [group for group in groups if group[1] & keys]:
+            groups.remove(other)
+            names, keys = names | other[0], keys | other[1]
+        groups.append((names, keys))
+    return sorted(sorted(names) for names, _ in groups)
+
+
+def _get_replica(record: VolumeRecord) -> int:
+    """Return the replica of an image volume. Replica 0 keeps the volumes that are no longer declared."""
+    holder = parse_image_volume_key(record.key)
+    return holder[1] if holder else 0

@@ -73,7 +73,7 @@ def validate_component(app: str, component: Component) -> None:
 
     Raises:
         MissingVariable: A required environment variable or file has no value.
-        InvalidComponent: It names a locally built image, or has several replicas and a writable volume.
+        InvalidComponent: It names a locally built image, or its replicas conflict with its volumes or `singleton`.
     """
     missing = [env.name for env in component.env if env.required and env.value is None and env.secret is None]
     if missing:
@@ -106,6 +106,20 @@ def validate_component(app: str, component: Component) -> None:
             component=component.name,
             where=f"{component.name}.replicas",
             hint=f"Use a single replica: `iarnet retry {app} --set {component.name}.replicas=1`.",
+        )
+    if component.replicas > 1 and component.singleton:
+        raise InvalidComponent(
+            f"{component.name} is a singleton, so it cannot have {component.replicas} replicas.",
+            component=component.name,
+            where=f"{component.name}.replicas",
+            hint=f"Use a single replica, or run `iarnet retry {app} --set {component.name}.singleton=false`.",
+        )
+    if component.replicas > 1 and component.volumes and component.placement and component.placement.spread:
+        raise InvalidComponent(
+            f"{component.name} cannot be spread, because its replicas share volume {component.volumes[0].name}.",
+            component=component.name,
+            where=f"{component.name}.placement.spread",
+            hint=f"Remove the volume, or run `iarnet retry {app} --set {component.name}.placement.spread=false`.",
         )
 
 

@@ -20,12 +20,14 @@ class DesiredInstance:
     """An instance that should run, and its provider. `build` is set if its image is built from source.
 
     The diff sets `predecessors`: the instances of other components whose volumes it takes over after a rename.
+    It also sets `is_singleton`.
     """
 
     spec: InstanceSpec
     provider_id: str
     build: BuildRequest | None = None
     predecessors: Collection[str] = ()
+    is_singleton: bool = False
 
 
 @dataclass(frozen=True)
@@ -41,6 +43,7 @@ class InstanceDiffInput:
         unreachable: Providers that must not be called.
         force_replace: Components to replace even if unchanged, for example because a dependency's address changed.
         restart: Components to replace because a user requested it.
+        singletons: Components whose old instances must stop, on any provider, before a new one starts.
         rolling_back: The existing instances belong to a failed release, so each component reverts as early as it can.
         last_successful_epoch: Epoch of the last successful change. Newer instances may never have become ready.
         suspended: Instances that get no traffic until they are healthy again.
@@ -56,6 +59,7 @@ class InstanceDiffInput:
     unreachable: Collection[str] = ()
     force_replace: Collection[str] = ()
     restart: Collection[str] = ()
+    singletons: Collection[str] = ()
     rolling_back: bool = False
     last_successful_epoch: int = 0
     suspended: Collection[str] = ()
@@ -74,12 +78,15 @@ def diff_instances(state: InstanceDiffInput) -> tuple[tuple[Operation, ...], tup
 
     A component starts once each dependency meets its edge's condition. Old instances are removed only after all new
     ones are ready and their own dependents are gone, so until then a rollback has nothing to recreate. If old and new
-    cannot coexist (a writable volume, the same host port, the same name), the old one is removed first, as late as
-    possible.
+    cannot coexist (a singleton, a writable volume, the same host port, the same name), the old one is removed first,
+    as late as possible.
     """
     state = replace(state, force_replace={*state.force_replace, *state.restart, *_left_with_only_suspended(state)})
     state = replace(state, desired=[_reuse_unconfirmed_name(desired, state) for desired in state.desired])
     state = replace(state, desired=_add_predecessors(state))
+    state = replace(
+        state, desired=[replace(w, is_singleton=w.spec.component in state.singletons) for w in state.desired]
+    )
     kept = _kept_instances(state)
     names = {k.instance for k in kept}
     new = [w for w in state.desired if w.spec.name not in names and _in_scope(state, w.spec.component)]
@@ -295,6 +302,8 @@ def _milestone(spec: InstanceSpec, condition: DependencyCondition, edges: Sequen
 def _conflicts_with(instance: Instance, desired: DesiredInstance) -> bool:
     """Check whether `instance` must be removed before `desired` starts. Host ports may conflict across components."""
     spec = desired.spec
+    if desired.is_singleton and instance.component == spec.component:
+        return True
     if instance.provider_id != desired.provider_id:
         return False
     if instance.component != spec.component:

@@ -29,7 +29,10 @@ def add_image_pull_operations(
         builds = tuple(id for id in awaited if kinds[id] == "build")
         if len(builds) == len(awaited) or (builds and provider_id in builders):
             continue
-        pulls.append(_pull_operation(deploys[0], image, builds))
+        pull = _pull_operation(deploys[0], image, builds)
+        if any(other.id == pull.id for other in pulls):  # the component has replicas on several providers
+            pull = pull.model_copy(update={"id": f"{pull.id}.{provider_id}"})
+        pulls.append(pull)
         for id in (*(op.id for op in deploys), *(id for id in awaited if kinds[id] == "remove")):
             pull_dependencies[id].append(pulls[-1].id)
     rest = [op.model_copy(update={"after": (*op.after, *pull_dependencies[op.id])}) for op in operations]

@@ -1,28 +1,35 @@
 """Resource demands of components, and the leases that reserve capacity for them."""
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 
-from iarnet.models.component import Component
+from iarnet.models.component import Component, PlacementConstraints
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
-from iarnet.models.placement import PlacementDemand
+from iarnet.models.placement import Placement, PlacementDemand
 from iarnet.models.plan import Operation
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
+from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.models.workflow_io import SelectProvidersRequest
 
 
-def placement_demand(component: Component, pinned_provider: str | None) -> PlacementDemand:
-    """Return a component's placement demand. `pinned_provider` is the provider it must stay on, if any."""
+def placement_demand(component: Component, builder_architecture: str = "") -> PlacementDemand:
+    """Return a component's placement demand. An image built from source has `builder_architecture`."""
+    if not component.replicas:  # nothing runs, so nothing may split the application or refuse it
+        return PlacementDemand(component=component.name, resources=component.resources, replicas=0)
     return PlacementDemand(
         component=component.name,
         resources=component.resources,
         replicas=component.replicas,
         needs_volumes=bool(component.volumes),
         needs_publish=any(p.publish != "no" for p in component.ports),
-        pinned=pinned_provider,
-        pinned_because="already running there" if pinned_provider else "",
+        # Secret application variables appear as references, in any field that a Compose file can interpolate.
+        needs_secrets=bool(component.secret_names or SECRET_REFERENCE.search(component.model_dump_json())),
+        architecture=builder_architecture if component.build else "",
+        container_options=tuple(component.container.model_dump(exclude_defaults=True)),
+        constraints=component.placement or PlacementConstraints(),
     )
 
 
@@ -57,18 +64,26 @@ def deployment_leases(operations: Iterable[Operation], epoch: int) -> list[Lease
     ]
 
 
-def selection_lease(
-    request: SelectProvidersRequest, component: Component, provider_id: str, until: datetime
-) -> Lease:
-    """Return a lease for all replicas of a component that is placed but not deployed. It expires at `until`."""
-    name = f"select-{request.app}-{component.name}-{request.n}"
-    return Lease(
-        id=name,
-        provider_id=provider_id,
-        app=request.app,
-        component=component.name,
-        instance=name,
-        resources=component.resources * component.replicas,
-        state="reserved",
-        expires_at=until,
-    )
+def selection_leases(
+    request: SelectProvidersRequest, component: Component, placement: Placement, until: datetime
+) -> list[Lease]:
+    """Return a lease per provider for the replicas of a component that is placed but not deployed.
+
+    The leases expire at `until`.
+    """
+    replicas = Counter(placement.get_provider_id(component.name, n) for n in range(component.replicas))
+    base = f"select-{request.app}-{component.name}-{request.n}"
+    return [
+        Lease(
+            id=(name := f"{base}-{provider_id}" if len(replicas) > 1 else base),
+            provider_id=provider_id,
+            app=request.app,
+            component=component.name,
+            instance=name,
+            resources=component.resources * count,
+            state="reserved",
+            expires_at=until,
+        )
+        for provider_id, count in replicas.items()
+        if provider_id
+    ]

@@ -62,7 +62,7 @@ class CodeAnalysisResponse(_message.Message):
     def __init__(self, components: _Optional[_Iterable[_Union[Component, _Mapping]]] = ..., edges: _Optional[_Iterable[_Union[DAGEdge, _Mapping]]] = ..., tree: _Optional[str] = ..., version: _Optional[int] = ..., evidence: _Optional[_Iterable[_Union[CodeAnalysisResponse.Evidence, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[CodeAnalysisResponse.Warning, _Mapping]]] = ...) -> None: ...
 
 class Component(_message.Message):
-    __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container")
+    __slots__ = ("id", "name", "type", "language", "framework", "requirements", "root", "image", "build", "entrypoint", "command", "start_command", "ports", "env", "health", "limits", "ejection", "volumes", "replicas", "user", "capabilities", "working_dir", "aliases", "files", "container", "singleton", "placement")
     class Build(_message.Message):
         __slots__ = ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay")
         class ArgsEntry(_message.Message):
@@ -150,6 +150,24 @@ class Component(_message.Message):
         for_s: float
         percent: int
         def __init__(self, after: _Optional[int] = ..., for_s: _Optional[float] = ..., percent: _Optional[int] = ...) -> None: ...
+    class Placement(_message.Message):
+        __slots__ = ("providers", "regions", "labels", "spread")
+        class LabelsEntry(_message.Message):
+            __slots__ = ("key", "value")
+            KEY_FIELD_NUMBER: _ClassVar[int]
+            VALUE_FIELD_NUMBER: _ClassVar[int]
+            key: str
+            value: str
+            def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+        PROVIDERS_FIELD_NUMBER: _ClassVar[int]
+        REGIONS_FIELD_NUMBER: _ClassVar[int]
+        LABELS_FIELD_NUMBER: _ClassVar[int]
+        SPREAD_FIELD_NUMBER: _ClassVar[int]
+        providers: _containers.RepeatedScalarFieldContainer[str]
+        regions: _containers.RepeatedScalarFieldContainer[str]
+        labels: _containers.ScalarMap[str, str]
+        spread: bool
+        def __init__(self, providers: _Optional[_Iterable[str]] = ..., regions: _Optional[_Iterable[str]] = ..., labels: _Optional[_Mapping[str, str]] = ..., spread: _Optional[bool] = ...) -> None: ...
     class Volume(_message.Message):
         __slots__ = ("name", "path", "read_only", "owner_component", "seed", "concurrent")
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -207,6 +225,8 @@ class Component(_message.Message):
     ALIASES_FIELD_NUMBER: _ClassVar[int]
     FILES_FIELD_NUMBER: _ClassVar[int]
     CONTAINER_FIELD_NUMBER: _ClassVar[int]
+    SINGLETON_FIELD_NUMBER: _ClassVar[int]
+    PLACEMENT_FIELD_NUMBER: _ClassVar[int]
     id: str
     name: str
     type: str
@@ -232,7 +252,9 @@ class Component(_message.Message):
     aliases: _containers.RepeatedScalarFieldContainer[str]
     files: _containers.RepeatedCompositeFieldContainer[Component.File]
     container: _struct_pb2.Struct
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., language: _Optional[str] = ..., framework: _Optional[str] = ..., requirements: _Optional[_Union[ResourceRequirements, _Mapping]] = ..., root: _Optional[str] = ..., image: _Optional[str] = ..., build: _Optional[_Union[Component.Build, _Mapping]] = ..., entrypoint: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., command: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., start_command: _Optional[str] = ..., ports: _Optional[_Iterable[_Union[Component.Port, _Mapping]]] = ..., env: _Optional[_Iterable[_Union[Component.Variable, _Mapping]]] = ..., health: _Optional[_Union[Component.Health, _Mapping]] = ..., limits: _Optional[_Union[Component.Limits, _Mapping]] = ..., ejection: _Optional[_Union[Component.Ejection, _Mapping]] = ..., volumes: _Optional[_Iterable[_Union[Component.Volume, _Mapping]]] = ..., replicas: _Optional[int] = ..., user: _Optional[str] = ..., capabilities: _Optional[_Iterable[str]] = ..., working_dir: _Optional[str] = ..., aliases: _Optional[_Iterable[str]] = ..., files: _Optional[_Iterable[_Union[Component.File, _Mapping]]] = ..., container: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ...) -> None: ...
+    singleton: bool
+    placement: Component.Placement
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., language: _Optional[str] = ..., framework: _Optional[str] = ..., requirements: _Optional[_Union[ResourceRequirements, _Mapping]] = ..., root: _Optional[str] = ..., image: _Optional[str] = ..., build: _Optional[_Union[Component.Build, _Mapping]] = ..., entrypoint: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., command: _Optional[_Union[_struct_pb2.ListValue, _Mapping]] = ..., start_command: _Optional[str] = ..., ports: _Optional[_Iterable[_Union[Component.Port, _Mapping]]] = ..., env: _Optional[_Iterable[_Union[Component.Variable, _Mapping]]] = ..., health: _Optional[_Union[Component.Health, _Mapping]] = ..., limits: _Optional[_Union[Component.Limits, _Mapping]] = ..., ejection: _Optional[_Union[Component.Ejection, _Mapping]] = ..., volumes: _Optional[_Iterable[_Union[Component.Volume, _Mapping]]] = ..., replicas: _Optional[int] = ..., user: _Optional[str] = ..., capabilities: _Optional[_Iterable[str]] = ..., working_dir: _Optional[str] = ..., aliases: _Optional[_Iterable[str]] = ..., files: _Optional[_Iterable[_Union[Component.File, _Mapping]]] = ..., container: _Optional[_Union[_struct_pb2.Struct, _Mapping]] = ..., singleton: _Optional[bool] = ..., placement: _Optional[_Union[Component.Placement, _Mapping]] = ...) -> None: ...
 
 class ResourceRequirements(_message.Message):
     __slots__ = ("cpu", "memory", "gpu", "storage")

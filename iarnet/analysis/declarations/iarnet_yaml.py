@@ -23,6 +23,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
     Volume,
 )
@@ -297,6 +298,26 @@ def _ejection(node: YamlNode) -> OutlierDetection:
     return _validate(OutlierDetection, facts | ({"for_s": _duration(spec["for"])} if "for" in spec else {}), node)
 
 
+def _placement(node: YamlNode) -> PlacementConstraints:
+    spec = _strict_mapping(node, PLACEMENT_KEYS, "placement")
+    facts: dict[str, Any] = {f"{key}s": _names(spec[key], key) for key in ("provider", "region") if key in spec}
+    if "labels" in spec:
+        facts["labels"] = {key: value.text("labels") for key, value in spec["labels"].mapping("labels").items()}
+    if "spread" in spec:
+        facts["spread"] = _boolean(spec["spread"], "spread")
+    return _validate(PlacementConstraints, facts, node)
+
+
+def _names(node: YamlNode, label: str) -> tuple[str, ...]:
+    return tuple(item.text(label) for item in node.items(label))
+
+
+def _boolean(node: YamlNode, label: str) -> bool:
+    if not isinstance(node.value, bool):
+        raise node.error(f"{label} must be true or false.")
+    return node.value
+
+
 def _validate(model: Callable[..., _Model], facts: dict[str, Any], node: YamlNode) -> _Model:
     try:
         return model(**facts)
@@ -364,6 +385,8 @@ _FIELDS: dict[str, tuple[str, Callable[[YamlNode], Any]]] = {
     "resources": ("resources", _resources),
     "volumes": ("volumes", _volumes),
     "replicas": ("replicas", _replicas),
+    "singleton": ("singleton", lambda node: _boolean(node, "singleton")),
+    "placement": ("placement", _placement),
     "user": ("user", lambda node: node.text("user")),
     "capabilities": ("capabilities", compose.parse_linux_capabilities),
     "working_dir": ("working_dir", lambda node: node.text("working_dir")),
@@ -375,3 +398,4 @@ HEALTH_KEYS = ("type", "path", "service", "port", "command", "interval", "timeou
 HEALTH_TYPES = ("http", "grpc", "tcp", "command", "none")
 LIMIT_KEYS = tuple(CircuitBreakerLimits.model_fields)
 EJECTION_KEYS = ("after", "for", "percent")
+PLACEMENT_KEYS = ("provider", "region", "labels", "spread")

@@ -11,6 +11,7 @@ from iarnet.cli.arguments import (
     ComponentsOption,
     CredentialOption,
     FetchOption,
+    ForceOption,
     NameOption,
     RefOption,
     SecretOption,
@@ -204,6 +205,7 @@ def show_plan(
     compose_files: ComposeFileOption = None,
     components: ComponentsOption = None,
     fetch: FetchOption = True,
+    force: ForceOption = False,
 ) -> None:
     """Preview the operations of a deployment."""
     session = get_session(ctx)
@@ -212,6 +214,7 @@ def show_plan(
         **parse_variable_options(session, env, env_files, secret_env_files, compose_files),
         "components": components or [],
         "fetch": fetch,
+        "force": force,
     }
     if fetch:
         warn_about_uncommitted_changes(session, app)
@@ -232,6 +235,7 @@ def show_plan(
     rows += [("keep", k["component"], k["provider_id"], k["instance"], k["reason"]) for k in found["kept"]]
     if rows:
         session.output.print_table(("operation", "component", "provider", "target", "reason"), rows)
+    _print_placement(session, found["placement"]["assignments"])
     if not found["operations"]:
         session.output.print_text("No changes. The application is up to date.")
     _print_warnings(session, found["warnings"])
@@ -250,7 +254,7 @@ def explain_placement(ctx: typer.Context, app: AppArgument, component: Component
         return session.output.print_json(found)
     chosen = found["assignment"]
     session.output.print_text(
-        f"{component} is on {chosen['provider_id']}: {chosen['reason']}  ({found['deployment_id']})"
+        f"{component} is on {_format_providers(chosen)}: {chosen['reason']}  ({found['deployment_id']})"
     )
     scores = [
         (s["provider_id"], f"{s['total']:.3f}", ", ".join(f"{k} {v:.3f}" for k, v in s["parts"].items()))
@@ -262,6 +266,23 @@ def explain_placement(ctx: typer.Context, app: AppArgument, component: Component
     if rejections:
         session.output.print_table(("rejected provider", "filter", "reason"), rejections)
     return None
+
+
+def _print_placement(session: CliSession, assignments: list[dict[str, Any]]) -> None:
+    """Print where each component runs and why other providers were rejected, if there was a choice."""
+    if all(len(a["scores"]) + len(a["rejections"]) <= 1 and not a["replica_providers"] for a in assignments):
+        return
+    rows = [(a["component"], _format_providers(a), a["reason"]) for a in assignments]
+    session.output.print_table(("component", "placed on", "reason"), rows)
+    rejections = dict.fromkeys(
+        (r["provider_id"], r["filter"], r["reason"]) for a in assignments for r in a["rejections"]
+    )
+    if rejections:
+        session.output.print_table(("rejected provider", "filter", "reason"), list(rejections))
+
+
+def _format_providers(assignment: dict[str, Any]) -> str:
+    return ", ".join(assignment["replica_providers"] or [assignment["provider_id"]])
 
 
 def _print_revisions(session: CliSession, app: str) -> None:

@@ -11,6 +11,7 @@ from iarnet.cli.arguments import (
     CredentialOption,
     DetachOption,
     FetchOption,
+    ForceOption,
     NameOption,
     OnFailureOption,
     OrphanVolumesOption,
@@ -63,6 +64,7 @@ def deploy_app(
     credential: CredentialOption = None,
     subdir: SubdirOption = "",
     orphan_volumes: OrphanVolumesOption = False,
+    force: ForceOption = False,
 ) -> None:
     """Deploy the latest commit of an application.
 
@@ -76,6 +78,7 @@ def deploy_app(
         "on_failure": on_failure,
         "fetch": fetch,
         "orphan_volumes": orphan_volumes,
+        "force": force,
     }
     if not is_app_name(app):
         run = start_import(session, app, name=name, ref=ref, credential=credential, subdir=subdir)

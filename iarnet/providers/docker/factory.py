@@ -1,6 +1,7 @@
 """Creation of Docker providers, for the local engine and from registrations."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -35,6 +36,10 @@ class DockerOptions:
     """Base image of the gateway containers on remote engines; None disables them."""
     allowlist: HostAllowlist = NO_PRIVATE_HOSTS
     """The private registries from which applications' images may be pulled."""
+    region: str = ""
+    """The node's region, which placement constraints can require."""
+    local_labels: Mapping[str, str] = field(default_factory=dict)
+    """Labels of the local engine."""
 
 
 class DockerProviderFactory:
@@ -47,7 +52,8 @@ class DockerProviderFactory:
 
     def create_local(self, info: ProviderInfo, url: str) -> DockerProvider:
         """Create the provider for the engine on this machine, without connecting to it."""
-        return self._create(info, DockerEngineConnection(url))
+        labeled = info.model_copy(update={"labels": dict(self._options.local_labels)})
+        return self._create(labeled, DockerEngineConnection(url))
 
     async def create_registered(
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
@@ -90,7 +96,7 @@ class DockerProviderFactory:
         self, info: ProviderInfo, connection: DockerEngineConnection, gateway_image: GatewayImage | None = None
     ) -> DockerProvider:
         return DockerProvider(
-            info,
+            info.model_copy(update={"region": self._options.region}),
             connection,
             owner=self._owner,
             secrets=self._secrets,

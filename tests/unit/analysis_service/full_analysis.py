@@ -8,6 +8,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
     Volume,
 )
@@ -44,6 +45,8 @@ API = Component(
     resources=Resources(cpu_millis=0, memory_bytes=3 * MIB, storage_bytes=5 * MIB, gpu_millis=500),
     volumes=(Volume(name="data", path="/data", read_only=True, owner_component="db"),),
     replicas=0,
+    singleton=True,
+    placement=PlacementConstraints(providers=("a", "b"), regions=("eu",), labels={"disk": "ssd"}, spread=True),
     user="1000:1000",
     capabilities=("CHOWN",),
     working_dir="/app",

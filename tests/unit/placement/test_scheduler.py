@@ -93,7 +93,7 @@ def test_group_pinned_to_two_providers_is_rejected() -> None:
         place_components(
             [[demand("a", pinned="p"), demand("b", pinned="q")]], [provider("p"), provider("q")], app="shop"
         )
-    assert "`iarnet stop shop`" in error.value.hint
+    assert "`iarnet volumes ls shop`" in error.value.hint
 
 
 def test_free_resources_count_foreign_usage_and_reservations_once() -> None:

@@ -1,0 +1,107 @@
+"""Components that cannot leave an unreachable provider: those with volumes, and singletons.
+
+Containers outlive the node that started them, so silence never proves that an instance has stopped.
+"""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+
+from iarnet.errors import Conflict, StopUnconfirmed, VolumeUnavailable
+from iarnet.models.app import Revision
+from iarnet.models.component import Component
+from iarnet.models.instance import Instance
+from iarnet.models.volume import VolumeRecord
+from iarnet.planning.data_location import find_data_locations
+
+
+@dataclass(frozen=True)
+class WaitingComponent:
+    """A component that waits for a provider: for its `volume` or, without one, for its `instance` to stop."""
+
+    app: str
+    component: str
+    provider_id: str
+    volume: str = ""
+    instance: str = ""
+
+    @property
+    def description(self) -> str:
+        """A phrase that says what the component waits for, and how to stop waiting."""
+        subject = f"has its volume {self.volume}" if self.volume else f"may still run {self.instance}"
+        return (
+            f"{self.component} waits for unreachable provider {self.provider_id}, which {subject}; to replace it "
+            f"{'without its data' if self.volume else 'anyway'}, run `{self._force_command}`"
+        )
+
+    @property
+    def _force_command(self) -> str:
+        return f"iarnet deploy {self.app} --no-fetch --force"
+
+    def to_error(self) -> Conflict:
+        """Return the error for a change that cannot proceed without the component."""
+        if self.volume:
+            return VolumeUnavailable(
+                f"The data of {self.component} (volume {self.volume}) is on provider {self.provider_id}, which is "
+                "unavailable.",
+                where=self.provider_id,
+                component=self.component,
+                hint=f"Restore {self.provider_id}. To continue with an empty volume instead, run "
+                f"`{self._force_command}`.",
+            )
+        return StopUnconfirmed(
+            f"{self.component} must not run twice, and provider {self.provider_id}, which is unavailable, may still "
+            f"run {self.instance}.",
+            where=self.provider_id,
+            component=self.component,
+            hint=f"Restore {self.provider_id}. If the instance has certainly stopped, run `{self._force_command}`.",
+        )
+
+
+def find_waiting_components(
+    revision: Revision,
+    instances: Sequence[Instance],
+    volumes: Sequence[VolumeRecord],
+    usable: Collection[str],
+    previous: Revision | None = None,
+) -> list[WaitingComponent]:
+    """Return the components of `revision` that must not start anywhere while only `usable` providers respond.
+
+    An instance that has a successor no longer counts, because only a forced change can have created that. The
+    exception is a component that is not yet a singleton in `previous`.
+    """
+    waiting: list[WaitingComponent] = []
+    for component in (c for c in revision.components if c.replicas):
+        before = previous.get_component(component.name) if previous else None
+        is_new_singleton = component.singleton and before is not None and not before.singleton
+        locations = find_data_locations(component, volumes, instances).values()
+        unconfirmed = (
+            instance
+            for instance in instances
+            if instance.component == component.name
+            and instance.provider_id not in usable
+            and (component.singleton or component.volumes)
+            and not is_finished_job(component, instance)
+            and (is_new_singleton or not has_successor(instance, instances))
+        )
+        if data := next((record for record in locations if record.provider_id not in usable), None):
+            waiting.append(WaitingComponent(revision.app, component.name, data.provider_id, volume=data.key))
+        elif instance := next(unconfirmed, None):
+            waiting.append(
+                WaitingComponent(revision.app, component.name, instance.provider_id, instance=instance.name)
+            )
+    return waiting
+
+
+def has_successor(instance: Instance, instances: Sequence[Instance]) -> bool:
+    """Return whether a later change created an instance of the same replica on another provider."""
+    return any(
+        (other.component, other.replica) == (instance.component, instance.replica)
+        and other.provider_id != instance.provider_id
+        and other.epoch > instance.epoch
+        for other in instances
+    )
+
+
+def is_finished_job(component: Component, instance: Instance) -> bool:
+    """Return whether the instance is a job that has exited. Nothing restarts it."""
+    return component.kind == "job" and instance.state == "exited"
