@@ -43,6 +43,7 @@ from iarnet.builds.lazy_builder import LazyImageBuilder
 from iarnet.config.settings import LoadedSettings, Settings
 from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.refresh_loop import run_gateway_refresh_loop
 from iarnet.models.resources import ProviderLimits, Resources
 from iarnet.monitoring.provider_monitor import ProviderMonitor
@@ -58,6 +59,7 @@ from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sharing.traffic import BorrowedGateways
 from iarnet.sources.git import GitSourceStore
 from iarnet.store.factory import open_store
 from iarnet.store.sql import SqlStore
@@ -78,7 +80,7 @@ from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
-from workers.wiring.gateways import NodeGateways, open_node_gateways
+from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
@@ -118,6 +120,7 @@ class NodeAdapters:
     builder: LazyImageBuilder
     gateways: NodeGateways
     remote_gateways: RemoteGateways
+    mesh: GatewayMesh
     issuers: CertificateIssuers
     monitors: ProviderMonitorRegistry
     sharing: NodeSharing
@@ -188,6 +191,7 @@ async def _start_grpc_services(
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
+    adapters.mesh.node_id = service.membership.node_id
     service.on_membership_change = adapters.peer_providers.refresh
     following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
     await stack.enter_async_context(run_in_background(following, "providers of peers"))
@@ -254,6 +258,7 @@ async def _start_workers(
     if build:
         await versioning.set_current_worker_version(client, build)
         stack.callback(asyncio.create_task(run_version_unpin_loop(client)).cancel)
+    await stack.enter_async_context(run_in_background(adapters.mesh.run(), "gateway mesh"))
     if settings.shares_store and settings.gateway.enabled:
         stack.callback(
             asyncio.create_task(run_gateway_refresh_loop(_create_composite_gateway(settings, adapters))).cancel
@@ -333,7 +338,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         ),
     )
     stack.push_async_callback(providers.aclose)
-    remote_gateways = RemoteGateways(settings, store, secrets)
+    mesh = GatewayMesh(store, node_mode.get_local_provider_id(settings), serves_domains=settings.gateway.enabled)
+    remote_gateways = RemoteGateways(settings, store, secrets, mesh)
     stack.push_async_callback(remote_gateways.aclose)
     monitors = ProviderMonitorRegistry(
         lambda provider: _create_monitor(settings, store, owner, node_gateways, providers, sharing, provider)
@@ -352,11 +358,18 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     )
     node_gateways = await stack.enter_async_context(
         open_node_gateways(
-            settings, store, secrets, lambda: {**remote_gateways.list_gateways(), **peer_providers.list_gateways()}
+            settings,
+            store,
+            secrets,
+            lambda: {**remote_gateways.list_gateways(), **peer_providers.list_gateways()},
+            mesh,
         )
     )
+    mesh.list_gateways = node_gateways.all
+    peer_providers.create_gateway = partial(create_peer_gateway, store, peer_calls, mesh)
     sharing = NodeSharing(settings, store, secrets, providers, owner, utc_now)
     stack.push_async_callback(sharing.aclose)
+    BorrowedGateways(sharing.scopes, store.traffic, node_gateways).register(peer_methods)
     stack.push_async_callback(monitors.aclose)
     builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
@@ -369,6 +382,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         builder,
         node_gateways,
         remote_gateways,
+        mesh,
         issuers,
         monitors,
         sharing,
@@ -549,7 +563,9 @@ def _create_activities(
 
 
 def _create_composite_gateway(settings: Settings, adapters: NodeAdapters) -> CompositeGateway:
-    return CompositeGateway(adapters.gateways.all, adapters.store.traffic, node_mode.get_local_provider_id(settings))
+    return CompositeGateway(
+        adapters.gateways.all, adapters.store.traffic, node_mode.get_local_provider_id(settings), adapters.mesh
+    )
 
 
 def _create_project_resolver(settings: Settings, adapters: NodeAdapters) -> ProjectPathResolver:

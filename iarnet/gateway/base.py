@@ -3,8 +3,10 @@
 from collections.abc import Sequence
 from typing import Protocol
 
+from iarnet.errors import GatewayRefused
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.tunnels import TunnelGateway
 
 
 class Gateway(Protocol):
@@ -37,8 +39,12 @@ class Gateway(Protocol):
         """
         ...
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
-        """Return the current connection and request counts of every endpoint."""
+    async def describe_tunnel(self) -> TunnelGateway:
+        """Prepare for tunnels, and return how other gateways reach and recognize this one."""
+        ...
+
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
+        """Return the current connection and request counts of every endpoint, or of those of one app's component."""
         ...
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
@@ -88,3 +94,12 @@ class Gateways(Protocol):
     def get(self, provider_id: str) -> Gateway:
         """Return a provider's gateway, or a no-op gateway if its instances are reached directly."""
         ...
+
+
+def no_tunnels_error(provider_id: str = "") -> GatewayRefused:
+    """Return the error of `describe_tunnel` on a gateway that has no tunnels."""
+    return GatewayRefused(
+        "This gateway cannot exchange traffic with other providers.",
+        where=provider_id,
+        hint="Set gateway.enabled to true, or run all components on one provider.",
+    )

@@ -6,9 +6,12 @@ from typing import TypeVar
 
 from iarnet.errors import GatewayError
 from iarnet.gateway.base import Gateway
+from iarnet.gateway.combined_stats import combine_breakers, combine_loads, combine_traffic
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.tunnels import TunnelGateway
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.store.base import TrafficRepository
 
@@ -25,6 +28,7 @@ class CompositeGateway:
         gateways: Returns the current gateways by provider ID.
         traffic: The store of services and endpoints.
         local: ID of the provider whose gateway handles every domain, wherever its app runs.
+        mesh: Connects the local gateway to an app on a peer when it gets a domain.
     """
 
     def __init__(
@@ -32,7 +36,9 @@ class CompositeGateway:
         gateways: Callable[[], Mapping[str, Gateway]],
         traffic: TrafficRepository,
         local: str = LOCAL_PROVIDER_ID,
+        mesh: GatewayMesh | None = None,
     ) -> None:
+        self._mesh = mesh
         self._gateways = gateways
         self._traffic = traffic
         self._local = local
@@ -56,17 +62,19 @@ class CompositeGateway:
         gateways = await self._gateways_routing_to(instance)
         await asyncio.gather(*(gateway.drain_endpoint(instance, within_s, hold=hold) for gateway in gateways))
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def describe_tunnel(self) -> TunnelGateway:
+        """Describe the local gateway."""
+        return await self._gateway_for(self._local).describe_tunnel()
+
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the endpoint loads of all reachable gateways."""
-        return _concatenate(
-            await _gather_available(gateway.endpoint_loads() for gateway in self._gateways().values())
-        )
+        found = await _gather_available(g.endpoint_loads(app, component) for g in self._gateways().values())
+        return combine_loads(_concatenate(found))
 
     async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
         """Return the circuit breaker states of all reachable gateways."""
-        return _concatenate(
-            await _gather_available(gateway.circuit_breakers(app) for gateway in self._gateways().values())
-        )
+        found = await _gather_available(gateway.circuit_breakers(app) for gateway in self._gateways().values())
+        return combine_breakers(_concatenate(found))
 
     async def health_check_results(self) -> dict[str, bool]:
         """Return the health check results of all reachable gateways."""
@@ -90,15 +98,19 @@ class CompositeGateway:
 
     async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
         """Return the traffic statistics of all reachable gateways."""
-        return _concatenate(
-            await _gather_available(gateway.traffic_stats(app) for gateway in self._gateways().values())
-        )
+        found = await _gather_available(gateway.traffic_stats(app) for gateway in self._gateways().values())
+        return combine_traffic(_concatenate(found))
 
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
-        """Refresh the local gateway and those that serve the app, or all gateways if `app` is empty."""
+        """Refresh the local gateway and those that serve the app, or all gateways if `app` is empty.
+
+        If an app has several gateways, those on lost providers are left to catch up.
+        """
         affected = self._gateways()
         if app:  # the local gateway also handles the app's domains
             ids = {self._local, *(service.provider_id for service in await self._traffic.list_services(app))}
+            if self._mesh:
+                ids -= await self._mesh.prepare_refresh(app)
             affected = {id: gateway for id, gateway in affected.items() if id in ids}
         await asyncio.gather(*(gateway.refresh(app, within_s) for gateway in affected.values()))
 

@@ -10,6 +10,7 @@ from iarnet.gateway.base import Gateway
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.tunnels import TunnelGateway
 
 _RETRY_INTERVAL_S = 2.0
 _START_TIMEOUT_S = 30.0
@@ -78,9 +79,14 @@ class LazyGateway:
         """Drain an instance, even if the real gateway cannot start."""
         await (await self._gateway_for_removal()).drain_endpoint(instance, within_s, hold=hold)
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def describe_tunnel(self) -> TunnelGateway:
+        """Start the real gateway, and return how other gateways reach it."""
+        self.start_in_background()
+        return await (await self._wait_for_gateway()).describe_tunnel()
+
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the load of each endpoint, after waiting for a pending start."""
-        return await (await self._wait_for_gateway()).endpoint_loads()
+        return await (await self._wait_for_gateway()).endpoint_loads(app, component)
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
         """Return the services that cannot be bound; none before the start."""

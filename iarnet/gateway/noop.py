@@ -2,8 +2,10 @@
 
 from collections.abc import Sequence
 
+from iarnet.gateway.base import no_tunnels_error
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.tunnels import TunnelGateway
 from iarnet.store.base import TrafficRepository
 
 
@@ -36,7 +38,11 @@ class NoopGateway:
         if self._traffic:
             await self._traffic.delete_endpoint(instance)
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def describe_tunnel(self) -> TunnelGateway:
+        """Raise `GatewayRefused`: there is no proxy."""
+        raise no_tunnels_error()
+
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return no endpoint loads."""
         return []
 

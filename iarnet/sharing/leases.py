@@ -47,7 +47,7 @@ class LeaseService:
 
     Attributes:
         cleanup_hooks: Idempotent functions that remove what else was created for a lease, such as listeners. They run
-            before its instances are removed, and again if the cleanup is repeated.
+            before its instances or its network are removed, and again if the cleanup is repeated.
     """
 
     def __init__(
@@ -149,6 +149,8 @@ class LeaseService:
             if self._operations[lease_id]:
                 return self._clock() + _BUSY_RETRY
             if await self._is_provider_removed(lease):
+                for hook in self.cleanup_hooks:
+                    await hook(lease)
                 await self._forget(lease)
                 return None
             partition = self.partitions.get(lease.scope)

@@ -66,13 +66,17 @@ class MemberScope:
         """Return the context in which anything is created for an application. See `LeaseService.hold`."""
         return self.leases.hold(self.scope, self._member, _require_app_name(app))
 
+    def lock_network(self, app: str) -> asyncio.Lock:
+        """Return the lock that keeps an application's network and its listeners in step."""
+        return self.partition.lock(f"network {app}")
+
     async def deploy(self, spec: InstanceSpec, secrets: Mapping[str, str]) -> Instance:
         """Validate the spec, reserve its resources and start it. See `ProviderScope.deploy`."""
         self.refuse(find_spec_refusal(spec), spec.component)
         for port in spec.ports:
             if port.host_port:
                 self.leases.accounting.require_publishable(port.host_port, port.host_ip)
-        return await _run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets))
+        return await run_to_completion(self._deploy(spec.model_copy(update={"owner": self.owner}), secrets))
 
     def refuse(self, refusal: Refusal | None, component: str = "") -> None:
         """Raise `ProviderRefused` if there is a refusal."""
@@ -168,13 +172,15 @@ class ScopedProvider:
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Remove one of the scope's instances, and release its resources."""
-        return await _run_to_completion(self._remove(_require_instance_name(name), _require_epoch(epoch)))
+        return await run_to_completion(self._remove(_require_instance_name(name), _require_epoch(epoch)))
 
     async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
         """Remove the application's network and the given volumes, and end its lease if no instance is left."""
         for key in volumes:
             _require_match(VOLUME_KEY, key, "volume")
-        await self._provider.release(_require_app_name(app), _require_epoch(epoch), volumes)
+        async with self._scope.lock_network(_require_app_name(app)):
+            await self._close_listeners(app, _require_epoch(epoch))
+            await self._provider.release(app, epoch, volumes)
         await self._leases.release_if_unused(self._scope.scope.derive_lease_id(app))
 
     async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
@@ -185,7 +191,7 @@ class ScopedProvider:
         """Remove one of the scope's objects. For the borrower, no other object exists."""
         objects = await self.list_managed_objects(self._owner)
         if own := next((each for each in objects if (each.kind, each.id) == (resource.kind, resource.id)), None):
-            await _run_to_completion(self._remove_object(own, _require_epoch(epoch)))
+            await run_to_completion(self._remove_object(own, _require_epoch(epoch)))
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
         """Return the sizes of the scope's volumes."""
@@ -268,12 +274,23 @@ class ScopedProvider:
             return was_killed
 
     async def _remove_object(self, resource: ManagedResource, epoch: int) -> None:
-        async with self._partition.lock(resource.name):
+        is_network = resource.kind == "network"
+        async with self._scope.lock_network(resource.app) if is_network else self._partition.lock(resource.name):
+            if is_network:
+                await self._close_listeners(resource.app, epoch)
             await self._provider.remove_managed_object(resource, epoch)
             if resource.kind == "instance" and await self._provider.inspect(resource.name) is None:
                 await self._release_resources(resource.name, resource.app)
         if resource.kind in ("network", "volume") and not await self._partition.list_objects(resource.app, "network"):
             await self._leases.release_if_unused(self._scope.scope.derive_lease_id(resource.app))
+
+    async def _close_listeners(self, app: str, epoch: int) -> None:
+        """Run the cleanup hooks before a network goes, because its subnet may be given to another application."""
+        if epoch < await self._provider.get_newest_epoch(app):
+            return  # the provider refuses the removal
+        for lease in await self._leases.list_scope(self._scope.scope):
+            for hook in self._leases.cleanup_hooks if lease.app == app else ():
+                await hook(lease)
 
     async def _release_resources(self, name: str, app: str | None) -> None:
         """Release what an instance held. Its application is unknown if it was already gone."""
@@ -285,7 +302,7 @@ class ScopedProvider:
         self._scope.refuse(find_probe_refusal(check) if check else None)
 
 
-async def _run_to_completion(operation: Coroutine[Any, Any, T]) -> T:
+async def run_to_completion(operation: Coroutine[Any, Any, T]) -> T:
     """Delay a cancellation until the operation has ended, so that hanging up cannot skip its accounting."""
     task = asyncio.ensure_future(operation)
     try:

@@ -12,6 +12,7 @@ from typing import Protocol
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
+from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
@@ -444,8 +445,8 @@ class TrafficRepository(Protocol):
         """Store an endpoint, replacing the one with the same instance and provider."""
         ...
 
-    async def set_endpoint_state(self, instance: str, state: EndpointState) -> None:
-        """Set the state of an instance's endpoint. Unknown instances are ignored."""
+    async def set_endpoint_state(self, instance: str, state: EndpointState, provider_id: str | None = None) -> None:
+        """Set the state of an instance's endpoint on one provider, or on all. Unknown instances are ignored."""
         ...
 
     async def set_endpoint_weight(self, instance: str, weight: int) -> None:
@@ -456,8 +457,8 @@ class TrafficRepository(Protocol):
         """Return the endpoints, sorted by instance."""
         ...
 
-    async def delete_endpoint(self, instance: str) -> None:
-        """Delete an instance's endpoint. Unknown instances are ignored."""
+    async def delete_endpoint(self, instance: str, provider_id: str | None = None) -> None:
+        """Delete an instance's endpoint on one provider, or on all. Unknown instances are ignored."""
         ...
 
     async def put_route(self, route: Route) -> None:
@@ -472,8 +473,36 @@ class TrafficRepository(Protocol):
         """Delete a route, or raise `NotFound`."""
         ...
 
-    async def get_app_traffic(self, app: str, provider_id: str) -> tuple[list[Service], list[Endpoint], list[Route]]:
-        """Return an app's services and endpoints on a provider, and its routes, in one call."""
+    async def get_app_traffic(self, app: str, provider_id: str) -> AppTraffic:
+        """Return the configuration of an app on a provider, whether the app is this node's or borrowed."""
+        ...
+
+    async def list_app_traffic(self, provider_id: str) -> dict[str, AppTraffic]:
+        """Return the configurations of all apps on a provider, by app name. Empty ones are omitted."""
+        ...
+
+    async def is_gateway_used(self, provider_id: str) -> bool:
+        """Return whether any app has a service on the provider's gateway."""
+        ...
+
+    async def set_mesh(self, app: str, mesh: AppMesh | None) -> None:
+        """Store or delete the gateways of an app that spans several. Raises `NotFound` if the app was deleted."""
+        ...
+
+    async def list_meshes(self, app: str | None = None) -> dict[str, AppMesh]:
+        """Return the gateways of the apps that span several, by app name."""
+        ...
+
+    async def put_borrowed(self, borrowed: BorrowedTraffic) -> None:
+        """Store the configuration of another node's app, replacing the one with the same name."""
+        ...
+
+    async def get_borrowed(self, name: str) -> BorrowedTraffic | None:
+        """Return the configuration of another node's app, if it has one."""
+        ...
+
+    async def delete_borrowed(self, name: str) -> None:
+        """Delete the configuration of another node's app. Unknown names are ignored."""
         ...
 
     async def get_version(self) -> int:

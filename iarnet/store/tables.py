@@ -16,6 +16,7 @@ from sqlalchemy import (
 
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, AppOverrides, Revision
+from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
@@ -236,6 +237,21 @@ routes = Table(
     Column("id", Text, primary_key=True),
     Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), nullable=False, index=True),
     Column("route", JsonDocument(Route), nullable=False),
+)
+
+app_meshes = Table(
+    "app_meshes",
+    metadata,
+    Column("app", Text, ForeignKey("apps.name", ondelete="CASCADE"), primary_key=True),
+    Column("mesh", JsonDocument(AppMesh), nullable=False),
+)
+
+borrowed_traffic = Table(
+    "borrowed_traffic",
+    metadata,
+    Column("name", Text, primary_key=True),
+    Column("provider_id", Text, nullable=False),
+    Column("traffic", JsonDocument(BorrowedTraffic), nullable=False),
 )
 
 domains = Table(

@@ -1,20 +1,26 @@
 """SQL storage of services, endpoints and routes."""
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, TypeVar
 
 from sqlalchemy import Connection, bindparam, delete, select, update
 
 from iarnet.errors import AlreadyExists, NotFound
+from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic, select_traffic
 from iarnet.models.traffic import Endpoint, EndpointState, Route, Service
 from iarnet.store import tables
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows, upsert_row
 
+_AppScoped = TypeVar("_AppScoped", Service, Endpoint, Route)
+
 # Results are sorted in Python, because the database's text order depends on its locale.
 _SERVICES = select(tables.services.c.service)
 _ENDPOINTS = select(tables.endpoints.c.endpoint)
 _ROUTES = select(tables.routes.c.route)
+_MESHES = select(tables.app_meshes)
+_BORROWED = select(tables.borrowed_traffic.c.traffic)
 _ROUTE_HOLDER = select(tables.routes.c.app)
 _VERSION = select(tables.traffic_version.c.version)
 _INCREMENT_VERSION = update(tables.traffic_version).values(version=tables.traffic_version.c.version + 1)
@@ -45,9 +51,9 @@ class SqlTrafficRepository:
         """Upsert an endpoint by instance and provider."""
         await self._write(lambda connection: _put_endpoint(connection, endpoint))
 
-    async def set_endpoint_state(self, instance: str, state: EndpointState) -> None:
-        """Update the state of the instance's endpoints on all providers."""
-        await self._update_endpoint(instance, {"state": state})
+    async def set_endpoint_state(self, instance: str, state: EndpointState, provider_id: str | None = None) -> None:
+        """Update the state of the instance's endpoints."""
+        await self._update_endpoint(instance, {"state": state}, provider_id)
 
     async def set_endpoint_weight(self, instance: str, weight: int) -> None:
         """Update the weight of the instance's endpoints on all providers."""
@@ -57,9 +63,9 @@ class SqlTrafficRepository:
         """Read the endpoints, sorted by instance and provider."""
         return await self._database.read(lambda connection: _list_endpoints(connection, app, provider_id))
 
-    async def delete_endpoint(self, instance: str) -> None:
-        """Delete the instance's endpoints on all providers."""
-        await self._write(lambda connection: delete_rows(connection, tables.endpoints, instance=instance))
+    async def delete_endpoint(self, instance: str, provider_id: str | None = None) -> None:
+        """Delete the instance's endpoints."""
+        await self._write(lambda c: delete_rows(c, tables.endpoints, instance=instance, provider_id=provider_id))
 
     async def put_route(self, route: Route) -> None:
         """Upsert a route, unless another app owns its ID."""
@@ -78,15 +84,52 @@ class SqlTrafficRepository:
 
         await self._write(work)
 
-    async def get_app_traffic(self, app: str, provider_id: str) -> tuple[list[Service], list[Endpoint], list[Route]]:
-        """Read an app's services, endpoints and routes on one connection."""
-        return await self._database.read(
-            lambda connection: (
-                _list_services(connection, app, provider_id),
-                _list_endpoints(connection, app, provider_id),
-                _list_routes(connection, app),
+    async def get_app_traffic(self, app: str, provider_id: str) -> AppTraffic:
+        """Read an app's configuration on one connection."""
+        return await self._database.read(lambda c: _list_app_traffic(c, provider_id, app).get(app) or AppTraffic())
+
+    async def list_app_traffic(self, provider_id: str) -> dict[str, AppTraffic]:
+        """Read the configurations of all apps on one connection."""
+        return await self._database.read(lambda connection: _list_app_traffic(connection, provider_id))
+
+    async def is_gateway_used(self, provider_id: str) -> bool:
+        """Look for own services, borrowed services and tunnels."""
+
+        def work(connection: Connection) -> bool:
+            borrowed = select_rows(connection, _BORROWED, provider_id=provider_id).scalars().all()
+            return (
+                any(each.traffic.services for each in borrowed)
+                or any(mesh.tunnels.find(provider_id) for mesh in _list_meshes(connection, None).values())
+                or bool(_list_services(connection, None, provider_id))
             )
-        )
+
+        return await self._database.read(work)
+
+    async def set_mesh(self, app: str, mesh: AppMesh | None) -> None:
+        """Upsert or delete an app's mesh."""
+        if mesh is None:
+            await self._write(lambda connection: delete_rows(connection, tables.app_meshes, app=app))
+        else:
+            await self._write(
+                lambda connection: upsert_row(connection, tables.app_meshes, {"app": app}, {"mesh": mesh})
+            )
+
+    async def list_meshes(self, app: str | None = None) -> dict[str, AppMesh]:
+        """Read the meshes."""
+        return await self._database.read(lambda connection: _list_meshes(connection, app))
+
+    async def put_borrowed(self, borrowed: BorrowedTraffic) -> None:
+        """Upsert a borrowed configuration by name."""
+        values = {"provider_id": borrowed.provider_id, "traffic": borrowed}
+        await self._write(lambda c: upsert_row(c, tables.borrowed_traffic, {"name": borrowed.name}, values))
+
+    async def get_borrowed(self, name: str) -> BorrowedTraffic | None:
+        """Read a borrowed configuration."""
+        return await self._database.read(lambda connection: select_rows(connection, _BORROWED, name=name).scalar())
+
+    async def delete_borrowed(self, name: str) -> None:
+        """Delete a borrowed configuration."""
+        await self._write(lambda connection: delete_rows(connection, tables.borrowed_traffic, name=name))
 
     async def get_version(self) -> int:
         """Read the traffic version counter."""
@@ -99,9 +142,13 @@ class SqlTrafficRepository:
 
         await self._database.write(versioned)
 
-    async def _update_endpoint(self, instance: str, values: Mapping[str, Any]) -> None:
+    async def _update_endpoint(
+        self, instance: str, values: Mapping[str, Any], provider_id: str | None = None
+    ) -> None:
         def work(connection: Connection) -> None:
-            for endpoint in select_rows(connection, _ENDPOINTS, instance=instance).scalars().all():
+            for endpoint in (
+                select_rows(connection, _ENDPOINTS, instance=instance, provider_id=provider_id).scalars().all()
+            ):
                 _put_endpoint(connection, endpoint.model_copy(update=values))
 
         await self._write(work)
@@ -149,3 +196,30 @@ def _list_endpoints(connection: Connection, app: str | None, provider_id: str | 
 def _list_routes(connection: Connection, app: str | None) -> list[Route]:
     found: list[Route] = [*select_rows(connection, _ROUTES, app=app).scalars()]
     return sorted(found, key=lambda route: route.id)
+
+
+def _list_meshes(connection: Connection, app: str | None) -> dict[str, AppMesh]:
+    return {row.app: row.mesh for row in select_rows(connection, _MESHES, app=app)}
+
+
+def _list_app_traffic(connection: Connection, provider_id: str, app: str | None = None) -> dict[str, AppTraffic]:
+    services = _group_by_app(_list_services(connection, app, None))
+    endpoints = _group_by_app(_list_endpoints(connection, app, None))
+    routes, meshes = _group_by_app(_list_routes(connection, app)), _list_meshes(connection, app)
+    found = {
+        name: select_traffic(provider_id, services[name], endpoints[name], routes[name], meshes.get(name))
+        for name in services.keys() | endpoints.keys() | routes.keys()
+    }
+    if app not in found:
+        borrowed = select_rows(connection, _BORROWED, name=app, provider_id=provider_id).scalars()
+        found = {each.name: each.traffic for each in borrowed} | found
+    return {
+        name: traffic for name, traffic in found.items() if traffic.services or traffic.endpoints or traffic.routes
+    }
+
+
+def _group_by_app(items: Iterable[_AppScoped]) -> dict[str, list[_AppScoped]]:
+    grouped: dict[str, list[_AppScoped]] = defaultdict(list)
+    for item in items:
+        grouped[item.app].append(item)
+    return grouped

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.gateway.envoy import endpoint_waits
+from iarnet.gateway import endpoint_waits
 from iarnet.models.component import OutlierDetection
 from tests.integration.gateway_harness import (
     WITHIN_S,

@@ -4,16 +4,24 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
+from typing import TYPE_CHECKING
 
 from iarnet.config.settings import Settings
+from iarnet.errors import GatewayRefused
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.lazy import LazyGateway
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.noop import NoopGateway
+from iarnet.gateway.peer import PeerGateway
+from iarnet.network.base import PeerCalls
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from workers.process.node_mode import get_local_provider_id
+
+if TYPE_CHECKING:
+    from iarnet.providers.peer.provider import PeerProvider
 
 ListRemoteGateways = Callable[[], Mapping[str, Gateway]]
 
@@ -47,7 +55,11 @@ class NodeGateways:
 
 @asynccontextmanager
 async def open_node_gateways(
-    settings: Settings, store: Store, secrets: SecretStore, list_remote: ListRemoteGateways = dict
+    settings: Settings,
+    store: Store,
+    secrets: SecretStore,
+    list_remote: ListRemoteGateways = dict,
+    mesh: GatewayMesh | None = None,
 ) -> AsyncIterator[NodeGateways]:
     """Provide the node's gateways for the duration of the block.
 
@@ -60,16 +72,31 @@ async def open_node_gateways(
         return
     async with AsyncExitStack() as stack:
         used = partial(_is_used, store, provider_id, include_domains=settings.gateway.enabled)
-        lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets), used, noop)
+        lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets, mesh), used, noop)
         stack.push_async_callback(lazy.aclose)
         await lazy.start_if_needed()
         yield NodeGateways(lazy, list_remote, provider_id, noop)
 
 
+def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provider: "PeerProvider") -> Gateway:
+    """Return the gateway of a peer's provider. Like the provider, it fails at once while the peer is lost."""
+
+    async def call(method: str, payload: bytes, timeout_s: float) -> bytes:
+        info = provider.info
+        async with provider.connection.guard():
+            try:
+                return await calls.call(
+                    info.node_id, method, payload, provider_id=info.remote_id, timeout_s=timeout_s
+                )
+            except GatewayRefused as error:
+                refusal = error  # raised outside the guard, which would turn it into a provider's error
+        raise GatewayRefused(refusal.message, where=info.id, hint=refusal.hint)
+
+    return PeerGateway(store, provider.info.id, call, mesh)
+
+
 async def _is_used(store: Store, provider_id: str, *, include_domains: bool) -> bool:
-    return bool(
-        await store.traffic.list_services(provider_id=provider_id) or (include_domains and await store.domains.list())
-    )
+    return bool(await store.traffic.is_gateway_used(provider_id) or (include_domains and await store.domains.list()))
 
 
 async def _retain_disabled_envoy(settings: Settings, store: Store) -> bool:
@@ -86,9 +113,11 @@ async def _retain_disabled_envoy(settings: Settings, store: Store) -> bool:
     return False
 
 
-async def _start_envoy(stack: AsyncExitStack, settings: Settings, store: Store, secrets: SecretStore) -> Gateway:
+async def _start_envoy(
+    stack: AsyncExitStack, settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None
+) -> Gateway:
     start_envoy = await asyncio.to_thread(_import_local_envoy)
-    return await start_envoy(stack, settings, store, secrets)
+    return await start_envoy(stack, settings, store, secrets, mesh)
 
 
 def _import_process_control() -> tuple[
@@ -99,7 +128,9 @@ def _import_process_control() -> tuple[
     return local.find_envoy, local.stop_envoy
 
 
-def _import_local_envoy() -> Callable[[AsyncExitStack, Settings, Store, SecretStore], Awaitable[Gateway]]:
+def _import_local_envoy() -> Callable[
+    [AsyncExitStack, Settings, Store, SecretStore, GatewayMesh | None], Awaitable[Gateway]
+]:
     from workers.wiring.local_envoy import start_local_gateway
 
     return start_local_gateway

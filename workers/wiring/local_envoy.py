@@ -13,13 +13,14 @@ from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.envoy.xds.server import AdsServer
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
 from workers.process.node_mode import get_local_provider_id
 
 
 async def start_local_gateway(
-    stack: AsyncExitStack, settings: Settings, store: Store, secrets: SecretStore
+    stack: AsyncExitStack, settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
 ) -> EnvoyGateway:
     """Start Envoy, or adopt the running one, and return its gateway.
 
@@ -42,6 +43,7 @@ async def start_local_gateway(
         health_log=paths.health_log,
         access_log=paths.access_log,
         publish_address=address,
+        mesh=mesh,
     )
     options: dict[str, Any] = {
         "binary": settings.gateway.binary,
@@ -63,5 +65,5 @@ async def start_local_gateway(
 
 
 async def _stop_if_unused(paths: EnvoyPaths, traffic: TrafficRepository, provider_id: str) -> None:
-    if not await traffic.list_services(provider_id=provider_id):
+    if not await traffic.is_gateway_used(provider_id):
         await local.stop_envoy(paths)

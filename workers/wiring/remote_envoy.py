@@ -15,6 +15,7 @@ from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, RemoteEnvoy
 from iarnet.gateway.envoy.xds.server import AdsServer
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
@@ -29,6 +30,7 @@ async def start_remote_gateway(
     secrets: SecretStore,
     provider_id: str,
     container: GatewayContainer,
+    mesh: GatewayMesh | None = None,
 ) -> EnvoyGateway:
     """Start the gateway container, or adopt the running one, and return its gateway.
 
@@ -43,7 +45,7 @@ async def start_remote_gateway(
     image = await container.ensure_image(Path(local.find_envoy_binary(settings.gateway.binary)))
     sample_rate = settings.gateway.access_log
     envoy = RemoteEnvoy(container, image, paths, concurrency=settings.gateway.threads, access_log=sample_rate)
-    await envoy.start(replace=not await store.traffic.list_services(provider_id=provider_id))
+    await envoy.start(replace=not await store.traffic.is_gateway_used(provider_id))
     stack.push_async_callback(_remove_if_unused, container, store.traffic, provider_id)
     stack.push_async_callback(envoy.aclose)
     admin, ads, address = EnvoyAdminClient(paths.admin), AdsServer(), settings.docker.publish_address
@@ -58,6 +60,7 @@ async def start_remote_gateway(
         health_log=None,
         access_log=REMOTE_ACCESS_LOG,
         publish_address=address,
+        mesh=mesh,
     )
     await gateway.start(paths.ads)
     stack.push_async_callback(gateway.aclose)
@@ -68,7 +71,7 @@ async def start_remote_gateway(
 
 async def _remove_if_unused(container: GatewayContainer, traffic: TrafficRepository, provider_id: str) -> None:
     """Remove the gateway container if it has no services. On an unreachable engine, it stays."""
-    if await traffic.list_services(provider_id=provider_id):
+    if await traffic.is_gateway_used(provider_id):
         return
     with suppress(IarnetError, TimeoutError):
         async with asyncio.timeout(_REMOVE_TIMEOUT_S):

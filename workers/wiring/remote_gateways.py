@@ -12,6 +12,7 @@ from iarnet.config.settings import Settings
 from iarnet.errors import IarnetError, SpecMismatch
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.lazy import LazyGateway
+from iarnet.gateway.mesh import GatewayMesh
 from iarnet.providers.base import ImageSource, Provider
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
@@ -44,7 +45,10 @@ class _RemoteGateway:
 class RemoteGateways:
     """Manages the gateways of the remote engines that are attached to this node."""
 
-    def __init__(self, settings: Settings, store: Store, secrets: SecretStore) -> None:
+    def __init__(
+        self, settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
+    ) -> None:
+        self._mesh = mesh
         self._settings = settings
         self._store = store
         self._secrets = secrets
@@ -92,7 +96,7 @@ class RemoteGateways:
         await asyncio.gather(*map(_close, self._remotes.values()))
 
     async def _is_used(self, provider_id: str) -> bool:
-        return bool(await self._store.traffic.list_services(provider_id=provider_id))
+        return await self._store.traffic.is_gateway_used(provider_id)
 
     async def _is_still_serving(self, provider_id: str, container: GatewayContainer) -> bool:
         """Return whether a disabled gateway still serves traffic. Assume so if the engine is unreachable."""
@@ -107,11 +111,13 @@ class RemoteGateways:
 
     async def _start(self, stack: AsyncExitStack, provider_id: str, container: GatewayContainer) -> Gateway:
         start_envoy = await asyncio.to_thread(_import_remote_envoy)
-        return await start_envoy(stack, self._settings, self._store, self._secrets, provider_id, container)
+        return await start_envoy(
+            stack, self._settings, self._store, self._secrets, provider_id, container, self._mesh
+        )
 
 
 def _import_remote_envoy() -> Callable[
-    [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer], Awaitable[Gateway]
+    [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer, GatewayMesh | None], Awaitable[Gateway]
 ]:
     from workers.wiring.remote_envoy import start_remote_gateway
 

@@ -215,7 +215,7 @@ class IngressDomainSync:
 
 def _affects_domains(old: AppXdsResources, new: AppXdsResources) -> bool:
     """Return whether the services or routes changed. Endpoint changes don't affect domains."""
-    return old.services != new.services or old.resources.get(ROUTES_TYPE) != new.resources.get(ROUTES_TYPE)
+    return old.services != new.services or old.routes != new.routes
 
 
 def _with_old_clusters(before: XdsResources, after: XdsResources) -> XdsResources:

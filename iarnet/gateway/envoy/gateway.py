@@ -2,34 +2,32 @@
 
 import asyncio
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 
 import structlog
 
-from iarnet.errors import GatewayRefused, GatewayUnavailable
+from iarnet.errors import GatewayRefused
+from iarnet.gateway.base import no_tunnels_error
 from iarnet.gateway.envoy.config.listeners import listener_addresses
-from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, XdsResources, build_xds_resources
+from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, ROUTES_TYPE, XdsResources, build_xds_resources
 from iarnet.gateway.envoy.config.virtual_hosts import AppXdsResources
 from iarnet.gateway.envoy.domains import IngressDomainSync
-from iarnet.gateway.envoy.endpoint_waits import EndpointWaiter
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient, HealthCheckTarget
 from iarnet.gateway.envoy.stats.circuit_breakers import breaker_stats_regex, parse_circuit_breakers
 from iarnet.gateway.envoy.stats.health_events import HealthEventReader
 from iarnet.gateway.envoy.stats.sampler import TrafficSampler
-from iarnet.gateway.envoy.traffic_config_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig, TrafficConfigState
 from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.models.instance import Instance, PortBinding
+from iarnet.gateway.mesh import GatewayMesh
+from iarnet.gateway.stored import StoredGateway
+from iarnet.gateway.traffic_config_state import AppTrafficConfig
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.tunnels import TunnelGateway
 from iarnet.store.base import TrafficRepository
-
-_APPLY_TIMEOUT_S = 10.0
-_MAX_UNDECLARED_PORTS = 32
 
 log = structlog.get_logger()
 
 
-class EnvoyGateway:
+class EnvoyGateway(StoredGateway):
     """A `Gateway` that controls the Envoy of one provider.
 
     `publish_address` is the host address on which host ports are opened. `health_log` and `access_log` are the files
@@ -47,21 +45,18 @@ class EnvoyGateway:
         health_log: Path | None,
         access_log: Path | None = None,
         publish_address: str = "0.0.0.0",
+        mesh: GatewayMesh | None = None,
     ) -> None:
-        self._store = store
-        self._provider_id = provider_id
+        super().__init__(store, provider_id, mesh)
         self._ads = ads
         self._admin = admin
         self._domains = domains
         self._health_log = health_log
         self._health_events = HealthEventReader(health_log, admin)
-        self._waiter = EndpointWaiter(admin)
         self._access_log = access_log
-        self._sampler = TrafficSampler(admin, partial(store.list_services, provider_id=provider_id))
+        self._sampler = TrafficSampler(admin, self._list_services)
         self._publish_address = publish_address
-        self._state = TrafficConfigState(store, provider_id, domains)
-        self._locks: dict[str, asyncio.Lock] = {}
-        self._version = 0
+        self._services: dict[str, Sequence[Service]] = {}
 
     async def start(self, socket: Path) -> None:
         """Load the stored configuration, then start the xDS server on `socket`.
@@ -69,9 +64,13 @@ class EnvoyGateway:
         The order matters: a running Envoy drops every resource that the server does not know.
         """
         self._version = await self._store.get_version()
-        for app, config in (await self._state.read_all()).items():
+        for app, config in (await self._read_all()).items():
             self._state.mark_applied(app, config)
-            self._domains.preload_app(app, self._app_resources(config), has_domains=config.has_domains)
+            self._services[app] = config.services
+            try:
+                self._domains.preload_app(app, self._app_resources(config), has_domains=config.has_domains)
+            except GatewayRefused as error:
+                log.warning("stored gateway configuration rejected", app=app, problem=error.message)
             await asyncio.sleep(0)  # yield to the event loop: a thousand apps take half a second
         await self._domains.start()
         await self._ads.start(socket)
@@ -81,74 +80,13 @@ class EnvoyGateway:
         await self._ads.stop()
         await self._admin.aclose()
 
-    async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
-        """Store and apply the app's services. If Envoy rejects them, restore the previous ones in the store."""
-        if provider_id != self._provider_id:
-            return
-        async with self._lock(app):
-            before = await self._state.read(app)
-            self._xds_resources(before._replace(services=tuple(services)))
-            await self._store.set_services(app, provider_id, services)
-            try:
-                await self._apply(app)
-            except GatewayRefused:
-                await self._restore(app, before)
-                raise
+    async def describe_tunnel(self) -> TunnelGateway:
+        """Raise `GatewayRefused`."""
+        raise no_tunnels_error(self._provider_id)
 
-    async def admit_endpoint(self, instance: Instance) -> None:
-        """Add the instance's endpoint, wait for Envoy's health check, and remove the held endpoints it replaces."""
-        if instance.provider_id != self._provider_id or not instance.address:
-            return
-        async with self._lock(instance.app):
-            config = await self._follow_bridge(instance, await self._state.read(instance.app))
-            services = [service for service in config.services if service.component == instance.component]
-            if not services:
-                return
-            before = {e.instance: e for e in config.endpoints if e.component == instance.component}
-            endpoint = _build_endpoint(instance, before.pop(instance.name, None))
-            await self._store.put_endpoint(endpoint)
-            # Reuse the record: with many components, reading it is most of the cost.
-            await self._apply(instance.app, config.with_endpoint(endpoint))
-            await self._open_undeclared_ports(config, endpoint, instance.undeclared_ports)
-        if all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
-            await self._remove_held([e for e in before.values() if e.state == "held"])
-
-    async def suspend_endpoint(self, instance: str) -> None:
-        """Mark an active endpoint as suspended. Draining and held endpoints already receive no new requests."""
-        if (app := await self._app_of(instance)) is None:
-            return
-        async with self._lock(app):
-            config = await self._state.read(app)
-            endpoint = next((e for e in config.endpoints if e.instance == instance), None)
-            if endpoint and endpoint.state == "active":
-                await self._store.set_endpoint_state(instance, "suspended")
-                await self._apply(app, config.with_endpoint(endpoint.model_copy(update={"state": "suspended"})))
-
-    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
-        """Mark the endpoint as draining or held and wait until it is idle. Remove it unless it is held."""
-        if (app := await self._app_of(instance)) is None:
-            return
-        async with self._lock(app):
-            endpoint = await self._state.read_endpoint(app, instance)
-            if endpoint is None:
-                return
-            await self._waiter.wait_for_available_peer(endpoint, await self._active_peers(endpoint))
-            await self._store.set_endpoint_state(instance, "held" if hold else "draining")
-            await self._reroute_before_drain(endpoint)
-            await self._apply(app)
-        await self._waiter.wait_until_idle(endpoint, within_s)
-        if hold:
-            return
-        async with self._lock(app):
-            endpoint = await self._state.read_endpoint(app, instance)
-            if endpoint is None or endpoint.state != "draining":
-                return  # admitted again, or drained by another call
-            await self._store.delete_endpoint(instance)
-            await self._apply(app)
-
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the endpoint loads from Envoy's admin API, sorted by instance."""
-        return [load for _, load in sorted((await self._admin.endpoint_loads()).items())]
+        return [load for _, load in sorted((await self._admin.endpoint_loads(app, component)).items())]
 
     async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
         """Return the circuit breaker states from Envoy's stats. Envoy is not queried if no service has limits."""
@@ -169,28 +107,14 @@ class EnvoyGateway:
         failing = await self._health_events.failing_targets()
         return {
             endpoint.instance: HealthCheckTarget(service.name, endpoint.address) not in failing
-            for services, endpoints, *_ in self._state.applied.values()
-            for service in services
+            for config in self._state.applied.values()
+            for service in config.services
             # Envoy fails a gRPC check on the first NOT_SERVING response. That stops traffic to the instance, but does
             # not justify a restart yet.
             if service.health and service.health.type != "grpc"
-            for endpoint in endpoints
+            for endpoint in config.endpoints
             if endpoint.component == service.component and endpoint.state == "active"
         }
-
-    async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
-        """Apply the stored configuration of an app and of the domains, if it differs from the applied one."""
-        if not app:
-            await self._refresh_all()
-            return
-        rejection = None
-        async with self._lock(app):
-            config = await self._state.read(app)
-            if config != self._state.get_applied(app):
-                rejection = await self._apply(app, config, within_s=within_s)
-        rejection = await self._domains.refresh(within_s) or rejection
-        if rejection:
-            raise rejection
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
         """Return an error for each service whose listener Envoy rejected."""
@@ -211,129 +135,74 @@ class EnvoyGateway:
         """Return an error for each domain that Envoy rejected or whose certificate is unusable or pending."""
         return self._domains.domain_errors()
 
-    def _lock(self, app: str) -> asyncio.Lock:
-        return self._locks.setdefault(app, asyncio.Lock())
+    async def _read(self, app: str) -> AppTrafficConfig:
+        traffic, has_domains = await asyncio.gather(
+            self._store.get_app_traffic(app, self._provider_id), self._domains.has_domains(app)
+        )
+        return AppTrafficConfig(**dict(traffic), has_domains=has_domains)
 
-    async def _follow_bridge(self, instance: Instance, config: AppTrafficConfig) -> AppTrafficConfig:
-        """Move the services to the instance's bridge, which is new if the network was pruned and recreated."""
-        if not instance.bridge or all(service.bridge == instance.bridge for service in config.services):
-            return config
-        services = tuple(service.model_copy(update={"bridge": instance.bridge}) for service in config.services)
-        await self._store.set_services(instance.app, self._provider_id, services)
-        await self._apply(instance.app)
-        return config._replace(services=services)
+    async def _read_all(self) -> dict[str, AppTrafficConfig]:
+        stored = await self._store.list_app_traffic(self._provider_id)
+        with_domains = await self._domains.apps_with_domains()
+        return {
+            app: AppTrafficConfig(**dict(stored.get(app, ())), has_domains=app in with_domains)
+            for app in stored.keys() | with_domains
+        }
 
-    async def _open_undeclared_ports(
-        self, config: AppTrafficConfig, endpoint: Endpoint, ports: Sequence[PortBinding]
-    ) -> None:
-        """Add the ports to the endpoint one by one, skipping those that Envoy can't bind, such as the host's SSH."""
-        for port in (port for port in ports[:_MAX_UNDECLARED_PORTS] if port not in endpoint.undeclared_ports):
-            extended = endpoint.model_copy(update={"undeclared_ports": (*endpoint.undeclared_ports, port)})
-            try:
-                await self._apply(endpoint.app, config.with_endpoint(extended))
-            except GatewayRefused as error:
-                log.warning("undeclared port not served", instance=endpoint.instance, problem=error.message)
-                await self._apply(endpoint.app, config.with_endpoint(endpoint))
-            else:
-                endpoint = extended
-                await self._store.put_endpoint(endpoint)
-
-    async def _refresh_all(self) -> None:
-        """Apply the changes that other processes have stored. One app's rejection does not block the others."""
-        version = await self._store.get_version()
-        if version == self._version:
-            await self._domains.exclude_rejected_domains(_APPLY_TIMEOUT_S)
-            return
-        stored = await self._state.read_all()
-        for app in sorted(stored.keys() | self._state.applied.keys()):
-            if stored.get(app, EMPTY_TRAFFIC_CONFIG) != self._state.get_applied(app):
-                try:
-                    await self.refresh(app)
-                except GatewayRefused as error:
-                    log.warning(
-                        "stored gateway configuration rejected", app=app, problem=error.message, where=error.where
-                    )
-        await self._domains.refresh(_APPLY_TIMEOUT_S)
-        self._version = version
-
-    async def _reroute_before_drain(self, endpoint: Endpoint) -> None:
-        """Update the routes whose only backend is this endpoint before it drains, so that no request fails."""
-        config = await self._state.read(endpoint.app)
-        before = tuple(endpoint if e.instance == endpoint.instance else e for e in config.endpoints)
-        if config.resolve_routes() != config._replace(endpoints=before).resolve_routes():
-            app_resources = self._app_resources(config._replace(endpoints=before), routing_endpoints=config.endpoints)
-            await self._domains.apply_app(
-                endpoint.app, app_resources, has_domains=config.has_domains, within_s=_APPLY_TIMEOUT_S
-            )
-
-    async def _apply(
-        self, app: str, config: AppTrafficConfig | None = None, within_s: float | None = None
+    async def _deliver(
+        self, app: str, config: AppTrafficConfig, before: AppTrafficConfig, within_s: float
     ) -> GatewayRefused | None:
-        """Apply the app's stored configuration; the caller holds the app's lock.
+        resources = self._app_resources(config)
+        # Routes whose only backend is about to drain are updated first, so that no request fails.
+        if config.routes and (staged := _before_drain(config, before)).resolve_routes() != config.resolve_routes():
+            rerouted = self._app_resources(staged, routing_endpoints=config.all_endpoints)
+            await self._domains.apply_app(app, rerouted, has_domains=config.has_domains, within_s=within_s)
+        rejection = await self._domains.apply_app(app, resources, has_domains=config.has_domains, within_s=within_s)
+        self._services[app] = config.services
+        if not config.services:
+            del self._services[app]
+        return rejection
 
-        A rejection that affects only domains is returned instead of raised.
-        """
-        config = config or await self._state.read(app)
-        before = self._state.pop_applied(app)
-        within_s = _APPLY_TIMEOUT_S if within_s is None else within_s
-        try:
-            domain_rejection = await self._domains.apply_app(
-                app, self._app_resources(config), has_domains=config.has_domains, within_s=within_s
-            )
-        except GatewayRefused:
-            self._state.mark_applied(app, config, before)  # retrying would be rejected again
-            raise
-        self._state.mark_applied(app, config, before)
-        return domain_rejection
+    def _validate(self, config: AppTrafficConfig) -> None:
+        self._xds_resources(config)
 
-    async def _restore(self, app: str, before: AppTrafficConfig) -> None:
-        """Restore the app's previous services and endpoints. Otherwise every later change would be rejected too."""
-        await self._store.set_services(app, self._provider_id, before.services)
-        for endpoint in before.endpoints:
-            await self._store.put_endpoint(endpoint)
+    async def _refresh_domains(self, within_s: float, *, is_changed: bool = True) -> GatewayRefused | None:
+        if is_changed:
+            return await self._domains.refresh(within_s)
+        await self._domains.exclude_rejected_domains(within_s)
+        return None
 
-    async def _wait_until_healthy(self, endpoint: Endpoint, service: Service) -> bool:
-        """Wait until the endpoint passes Envoy's health check. Return False if it is suspended or drained first."""
-        assert service.health
-        within_s = _APPLY_TIMEOUT_S + service.health.timeout_s
-        try:
-            is_healthy = await self._waiter.wait_until_healthy(endpoint, lambda: self._is_active(endpoint), within_s)
-        except TimeoutError:
-            raise GatewayUnavailable(
-                f"{endpoint.instance} did not pass the gateway's health check for {service.name} within "
-                f"{within_s:g} s.",
-                where=endpoint.instance,
-                hint="The health check response must complete. Use a path that doesn't stream, or `type: tcp`.",
-            ) from None
+    def _on_healthy(self, endpoint: Endpoint, service: Service) -> None:
         self._health_events.mark_healthy(HealthCheckTarget(service.name, endpoint.address))
-        return is_healthy
 
-    async def _remove_held(self, held: Sequence[Endpoint]) -> None:
-        """Remove held endpoints now that their replacement is active."""
-        if not held:
-            return
-        async with self._lock(held[0].app):
-            for endpoint in await self._state.read_endpoints(held[0].app):
-                if endpoint in held:
-                    await self._store.delete_endpoint(endpoint.instance)
-            await self._apply(held[0].app)
-
-    def _is_active(self, endpoint: Endpoint) -> bool:
-        """Return False only if the applied configuration has the endpoint in another state."""
-        known = self._state.get_applied(endpoint.app).endpoints
-        return all(e.state == "active" for e in known if e.instance == endpoint.instance)
+    async def _list_services(self) -> list[Service]:
+        return [service for services in self._services.values() for service in services]
 
     def _app_resources(
         self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None
     ) -> AppXdsResources:
-        return AppXdsResources(config.services, self._xds_resources(config, routing_endpoints))
+        try:
+            resources = self._xds_resources(config, routing_endpoints)
+        except (ValueError, OverflowError) as error:
+            raise GatewayRefused(
+                f"The traffic configuration is invalid: {error}",
+                where=self._provider_id,
+                hint="Check the application's ports, health checks and routes.",
+            ) from error
+        if not config.is_ingress_only:
+            return AppXdsResources(config.services, resources)
+        # The service addresses are on another machine. Domains copy the routes, but no listener refers to them.
+        unbound = {bind.name for bind in listener_addresses(config.services, self._publish_address)}
+        listeners = {name: each for name, each in resources[LISTENER_TYPE].items() if name not in unbound}
+        unlisted = {**resources, LISTENER_TYPE: listeners, ROUTES_TYPE: {}}
+        return AppXdsResources(config.services, unlisted, unbound_routes=resources[ROUTES_TYPE])
 
     def _xds_resources(
         self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None
     ) -> XdsResources:
         return build_xds_resources(
             config.services,
-            config.endpoints,
+            config.all_endpoints,
             config.routes,
             publish_address=self._publish_address,
             routing_endpoints=routing_endpoints,
@@ -342,28 +211,12 @@ class EnvoyGateway:
             access_log=self._access_log,
         )
 
-    async def _app_of(self, instance: str) -> str | None:
-        if self._state.app_of(instance) is None:
-            await self._refresh_all()
-        return self._state.app_of(instance)
 
-    async def _active_peers(self, endpoint: Endpoint) -> list[str]:
-        """Return the other active instances of the endpoint's component."""
-        peers = await self._state.read_endpoints(endpoint.app, endpoint.component)
-        active = (e.instance for e in peers if e.state == "active")
-        return [instance for instance in active if instance != endpoint.instance]
+def _before_drain(config: AppTrafficConfig, before: AppTrafficConfig) -> AppTrafficConfig:
+    """Return the configuration in which the endpoints that start to drain still have their previous state."""
+    previous = {endpoint.instance: endpoint for endpoint in before.all_endpoints}
 
+    def restore(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+        return tuple(previous.get(e.instance, e) if e.state in ("draining", "held") else e for e in endpoints)
 
-def _build_endpoint(instance: Instance, known: Endpoint | None) -> Endpoint:
-    """Build an instance's endpoint, preserving the weight and the undeclared ports of its existing one."""
-    assert instance.address
-    return Endpoint(
-        app=instance.app,
-        component=instance.component,
-        instance=instance.name,
-        provider_id=instance.provider_id,
-        revision=instance.revision,
-        address=instance.address,
-        weight=known.weight if known else Endpoint.model_fields["weight"].default,
-        undeclared_ports=known.undeclared_ports if known else (),
-    )
+    return config.model_copy(update={"endpoints": restore(config.endpoints), "imported": restore(config.imported)})

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from iarnet.errors import AlreadyExists, NotFound
+from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT
@@ -129,8 +130,10 @@ async def test_get_app_traffic_returns_services_endpoints_and_routes(store: SqlS
     await store.traffic.put_endpoint(endpoint())
     await store.traffic.put_route(route())
     await store.traffic.put_route(route("a", app="other"))
-    assert await store.traffic.get_app_traffic("shop", "box") == ([service()], [endpoint()], [route()])
-    assert await store.traffic.get_app_traffic("shop", "elsewhere") == ([], [], [route()])
+    assert await store.traffic.get_app_traffic("shop", "box") == AppTraffic(
+        services=(service(),), endpoints=(endpoint(),), routes=(route(),)
+    )
+    assert await store.traffic.get_app_traffic("shop", "elsewhere") == AppTraffic(routes=(route(),))
 
 
 async def test_app_deletion_removes_traffic_and_rejects_later_writes(store: SqlStore) -> None:

@@ -40,7 +40,7 @@ class RecordingGateway:
         await self._traffic.delete_endpoint(instance)
         await self.refresh()
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         self._check()
         return self.loads
 

@@ -41,7 +41,7 @@ class RecordingGateway(NoopGateway):
     async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
         self.calls.append(f"refresh {app}")
 
-    async def endpoint_loads(self) -> list[EndpointLoad]:
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         if self.unavailable:
             raise GatewayUnavailable(f"{self.name} is unavailable")
         return [EndpointLoad(instance=f"{self.name}-1")]

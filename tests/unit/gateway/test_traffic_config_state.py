@@ -1,13 +1,11 @@
 """The gateway finds an endpoint's application at any moment."""
 
-from typing import Any, cast
-
-from iarnet.gateway.envoy.traffic_config_state import EMPTY_TRAFFIC_CONFIG, TrafficConfigState
+from iarnet.gateway.traffic_config_state import EMPTY_TRAFFIC_CONFIG, TrafficConfigState
 from iarnet.models.traffic import Endpoint
 
 
 def test_instance_is_found_while_a_new_configuration_is_applied() -> None:
-    state = TrafficConfigState(cast(Any, None), "local", cast(Any, None))
+    state = TrafficConfigState()
     endpoint = Endpoint(app="shop", component="web", instance="old", provider_id="local", address="192.0.2.1")
     state.mark_applied("shop", EMPTY_TRAFFIC_CONFIG.with_endpoint(endpoint))
 

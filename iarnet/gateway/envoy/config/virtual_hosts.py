@@ -4,7 +4,7 @@ Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/api-v3/config/route/v3/r
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -33,10 +33,19 @@ class IngressConfig:
 
 @dataclass(frozen=True)
 class AppXdsResources:
-    """An app's services and the xDS resources built from them."""
+    """An app's services and the xDS resources built from them.
+
+    `unbound_routes` are the route configurations of services without a listener, which Envoy does not receive.
+    """
 
     services: Sequence[Service]
     resources: XdsResources
+    unbound_routes: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def routes(self) -> Mapping[str, Any]:
+        """The route configurations of all services, by listener name."""
+        return self.unbound_routes or self.resources.get(ROUTES_TYPE, {})
 
 
 @dataclass(frozen=True)
@@ -126,7 +135,7 @@ class VirtualHostBuilder:
         if app_resources is None or service is None:
             return None
         bind = ListenerAddress(service, service.address, service.port)
-        configuration: Any = app_resources.resources[ROUTES_TYPE][bind.name]
+        configuration: Any = app_resources.routes[bind.name]
         copy = VirtualHost()
         copy.CopyFrom(configuration.virtual_hosts[0])
         for action in (route.route for route in copy.routes):

@@ -54,14 +54,6 @@ class EnvoyAdminClient:
                 by_instance[instance] = _add_loads(by_instance[instance], load) if instance in by_instance else load
         return by_instance
 
-    async def has_udp_service(self, app: str, component: str) -> bool:
-        """Return whether the component has a UDP service. Raises `GatewayUnavailable`.
-
-        UDP traffic does not appear in the endpoint loads.
-        """
-        hosts = await self._host_statuses(re.escape(f"{app}/{component}/"))
-        return any(cluster.endswith("/udp") for cluster, _ in hosts)
-
     async def failing_targets(self) -> set[HealthCheckTarget]:
         """Return the targets that fail their active health check, across all apps. Raises `GatewayUnavailable`."""
         return {

@@ -1,13 +1,12 @@
-"""Waiting for endpoint conditions that only Envoy can observe, by polling its admin API."""
+"""Waiting for endpoint conditions that only a gateway can observe, by polling it."""
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 
 import structlog
 
 from iarnet.errors import GatewayUnavailable
-from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.models.traffic import Endpoint, EndpointLoad
 
 _IDLE_POLL_S = 0.05
@@ -19,14 +18,21 @@ _EJECTION_TIMEOUT_S = 2.5
 
 log = structlog.get_logger()
 
+ListLoads = Callable[[str, str], Awaitable[list[EndpointLoad]]]
+"""Returns the endpoint loads of an app's component. Raises `GatewayUnavailable`."""
+
 
 class EndpointWaiter:
-    """Waits until an endpoint is idle, healthy or safe to drain."""
+    """Waits until an endpoint is idle, healthy or safe to drain.
 
-    def __init__(self, admin: EnvoyAdminClient) -> None:
-        self._admin = admin
+    Without `outlasts_outage`, a wait raises `GatewayUnavailable` as soon as the gateway does not respond.
+    """
 
-    async def wait_until_idle(self, endpoint: Endpoint, within_s: float) -> None:
+    def __init__(self, list_loads: ListLoads, *, outlasts_outage: bool = True) -> None:
+        self._outlasts_outage = outlasts_outage
+        self._list_loads = list_loads
+
+    async def wait_until_idle(self, endpoint: Endpoint, within_s: float, *, has_udp: bool = False) -> None:
         """Wait until the endpoint has no in-flight requests, or until the timeout expires.
 
         The first poll is delayed because Envoy's worker threads apply a change one after another. Envoy does not
@@ -35,7 +41,7 @@ class EndpointWaiter:
         """
         try:
             async with asyncio.timeout(within_s):
-                if await self._has_udp_service(endpoint):
+                if has_udp:
                     await asyncio.sleep(_UDP_REPLY_GRACE_S)
                 while True:
                     await asyncio.sleep(_IDLE_POLL_S)
@@ -71,17 +77,13 @@ class EndpointWaiter:
                         return
                     await asyncio.sleep(_MIN_HEALTH_POLL_S)
 
-    async def _has_udp_service(self, endpoint: Endpoint) -> bool:
-        try:
-            return await self._admin.has_udp_service(endpoint.app, endpoint.component)
-        except GatewayUnavailable:
-            return False  # if Envoy is down, it has no UDP sessions
-
     async def _component_loads(self, endpoint: Endpoint) -> dict[str, EndpointLoad] | None:
         """Return the loads of the endpoint's component by instance, or None if Envoy is unavailable (it may be
         starting).
         """
         try:
-            return await self._admin.endpoint_loads(endpoint.app, endpoint.component)
+            return {load.instance: load for load in await self._list_loads(endpoint.app, endpoint.component)}
         except GatewayUnavailable:
-            return None
+            if self._outlasts_outage:
+                return None
+            raise
