@@ -354,7 +354,7 @@ async def test_gateway_hosts_resolve_to_network_addresses(harness: ProviderHarne
 @pytest.mark.requires("gateway")
 async def test_has_gateway_capability(harness: ProviderHarness) -> None:
     await harness.provider.check_health()
-    assert harness.provider.info.capabilities.gateway is (harness.provider.info.type != "peer")
+    assert harness.provider.info.capabilities.gateway
 
 
 @pytest.mark.requires("app_networks")

@@ -61,7 +61,7 @@ def describe_peer_providers(
 
 def restrict_capabilities(capabilities: ProviderCapabilities) -> ProviderCapabilities:
     """Return those of a peer's capabilities that this node can use."""
-    return capabilities.model_copy(update={"gateway": False, "tunnels": False})
+    return capabilities.model_copy(update={"tunnels": False})
 
 
 def _derive_id(peer: Peer, provider: AdvertisedProvider, taken: Collection[str], *, is_ambiguous: bool) -> str:
