@@ -15,9 +15,8 @@ from iarnet.models.activity_io import BeginChangeInput, FinishChangeInput
 from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
-from iarnet.models.listen_address import join_host_port
-from iarnet.models.traffic import HTTP_PROTOCOLS, Service
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
+from iarnet.monitoring.published_ports import PublishedPort, PublishedPortChecker, load_published_ports
 from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.observability.tracing import get_trace_id
 from iarnet.planning.override_merge import get_requested_variables
@@ -47,6 +46,7 @@ class DeploymentRecordActivities:
         self._store = store
         self._select_node = node_selector
         self._host = publish_host
+        self._port_checker = PublishedPortChecker()
         self._clock = clock
         self._on_domain_removed = on_domain_removed
         self._gateway = gateway or NoopGateway()
@@ -99,16 +99,16 @@ class DeploymentRecordActivities:
         await self._add_event(
             deployment, f"change.{finish.status}", f"deployment {deployment.id} {finish.status}{detail}"
         )
-        published = self._published_urls(running, await self._store.traffic.list_services(deployment.app))
+        published, address_notes = await self._select_addresses(deployment.app)
         return ChangeResult(
             app=deployment.app,
             deployment_id=deployment.id,
             revision=finish.progress.revision,
             status=finish.status,
-            addresses={component: url for component, (url, _) in published.items()},
-            on_all_interfaces=tuple(url for url, host_ip in published.values() if host_ip is None),
+            addresses={component: port.url for component, port in published.items()},
+            on_all_interfaces=tuple(port.url for port in published.values() if port.host_ip is None),
             duration_s=finish.duration_s,
-            notes=(*finish.notes, *await self._bind_error_notes(deployment.app)),
+            notes=(*finish.notes, *address_notes, *await self._bind_error_notes(deployment.app)),
         )
 
     async def _app_exists(self, name: str) -> bool:
@@ -185,20 +185,14 @@ class DeploymentRecordActivities:
         for each in waiting:
             await self._add_event(deployment, "app.degraded", each.description)
 
-    def _published_urls(self, running: list[Instance], services: list[Service]) -> dict[str, tuple[str, str | None]]:
-        """Return each component's URL and `host_ip`, whether published by its instances or by the gateway."""
-        direct = [(i.component, "http", port.host_ip, port.host_port) for i in running for port in i.ports]
-        components = {i.component for i in running}
-        served = [
-            (s.component, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_ip, s.host_port)
-            for s in services
-            if s.component in components
-        ]
-        return {
-            component: (f"{scheme}://{join_host_port(host_ip or self._host, port)}", host_ip)
-            for component, scheme, host_ip, port in (*direct, *served)
-            if port
-        }
+    async def _select_addresses(self, app: str) -> tuple[dict[str, PublishedPort], list[str]]:
+        """Return one published port per component, preferably one that works here, and notes on those that don't."""
+        ports = await load_published_ports(self._store, app, self._host)
+        problems = await self._port_checker.explain_unreachable(app, ports)
+        worst_first = sorted(ports, key=lambda port: (port not in problems, port.host == self._host))
+        best = {port.component: port for port in worst_first}
+        selected = {port.component: best[port.component] for port in ports}
+        return selected, [problems[port] for port in selected.values() if port in problems]
 
     async def _add_event(self, deployment: Deployment, kind: str, message: str) -> None:
         data = {"trace": deployment.trace} if deployment.trace else {}

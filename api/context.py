@@ -15,6 +15,7 @@ from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
 from iarnet.models.source import GitSource
 from iarnet.models.workflow_io import ReplayReport
+from iarnet.monitoring.published_ports import PublishedPortChecker
 from iarnet.network.base import NetworkControl
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
@@ -66,3 +67,4 @@ class ApiContext:
     temporal_ui: str = ""
     task_queue: str = "iarnet"
     allowed_hosts: tuple[str, ...] = ()
+    port_checker: PublishedPortChecker = field(default_factory=PublishedPortChecker)

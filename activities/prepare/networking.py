@@ -87,8 +87,10 @@ class NetworkingRequest:
         self, provider_id: str, component: Component, host_ports: Mapping[str, int], served: Mapping[str, int]
     ) -> list[InstanceSpec]:
         """Build the specs of the component's replicas on one provider, as `build_instance_specs` does."""
+        info = self.snapshot.states[provider_id].info
+        host = "localhost" if info.origin == "internal" else info.host
         specs = build_instance_specs(
-            self.revision, component, host_ports, self.owner, self.epoch, served, self.public_urls
+            self.revision, component, host_ports, self.owner, self.epoch, served, self.public_urls, host
         )
         return [spec for spec in specs if self.placement.get_provider_id(spec.component, spec.replica) == provider_id]
 

@@ -8,6 +8,7 @@ from iarnet.errors import GatewayError
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import AnalysisWarning
 from iarnet.models.traffic import RecentTraffic
+from iarnet.monitoring.published_ports import load_published_ports
 
 TrafficByComponent = Mapping[tuple[str, str], RecentTraffic]
 
@@ -34,7 +35,24 @@ async def fetch_route_traffic(gateway: Gateway | None, app: str = "") -> Mapping
 async def load_app_view_with_traffic(context: ApiContext, app: str) -> AppView:
     """Load an application's view with its traffic and gateway warnings. Raises `NotFound`."""
     found = add_traffic_stats(await load_app_view(context, app), await fetch_component_traffic(context.gateway, app))
+    found = await _check_addresses(context, found)
     return found.model_copy(update={"warnings": (*found.warnings, *await _gateway_warnings(context.gateway, app))})
+
+
+async def _check_addresses(context: ApiContext, app: AppView) -> AppView:
+    """Warn about the addresses that don't work from this node, and list the others first."""
+    if not app.addresses:
+        return app
+    ports = await load_published_ports(context.store, app.name)
+    problems = await context.port_checker.explain_unreachable(app.name, ports)
+    failing = tuple(f"://{port.address}" for port in problems)
+    components = tuple(
+        c.model_copy(update={"addresses": tuple(sorted(c.addresses, key=lambda url: url.endswith(failing)))})
+        for c in app.components
+    )
+    warnings = (*app.warnings, *(AnalysisWarning(code="address", message=text) for text in problems.values()))
+    addresses = {c.name: c.addresses[0] for c in components if c.addresses}
+    return app.model_copy(update={"components": components, "addresses": addresses, "warnings": warnings})
 
 
 async def _gateway_warnings(gateway: Gateway | None, app: str) -> list[AnalysisWarning]:

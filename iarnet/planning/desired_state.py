@@ -148,6 +148,7 @@ def build_instance_specs(
     epoch: int,
     served: Mapping[str, int] | None = None,
     public_urls: Callable[[Component], Mapping[int, str]] | None = None,
+    host: str = "localhost",
 ) -> list[InstanceSpec]:
     """Build one instance spec per replica of a component.
 
@@ -160,10 +161,11 @@ def build_instance_specs(
         served: The address index of each component behind the gateway. The gateway binds the host ports of these. For
             other components the first replica does, because a host port has a single holder.
         public_urls: Returns a component's HTTPS URLs by port.
+        host: The name of the machine that has the host ports.
     """
     served = served or {}
     env = rewrite_public_urls(
-        component, _host_ports_by_port(component, host_ports), public_urls(component) if public_urls else {}
+        component, _host_ports_by_port(component, host_ports), public_urls(component) if public_urls else {}, host
     )
     aliases = {a: served[c.name] for c in revision.components if c.name in served for a in c.aliases}
     own_ports = {} if component.name in served else host_ports

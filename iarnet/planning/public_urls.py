@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from iarnet.models.component import Component, EnvVar
 from iarnet.models.domains import Domain
+from iarnet.models.listen_address import join_host_port
 
 PUBLIC_URL_VARIABLE = re.compile(
     r"(?:[A-Z0-9]{1,40}_){0,4}(?:APP|BASE|EXTERNAL|NEXTAUTH|PUBLIC|ROOT|SITE|WEB|WEBAPP|WEBSITE)_?(?:ADDRESS|ORIGIN|ROOT|URL)"
@@ -16,15 +17,18 @@ LOCALHOST_URL_PREFIX = re.compile(r"https?://(?:localhost|127\.0\.0\.1)(?::(\d{1
 
 
 def rewrite_public_urls(
-    component: Component, host_ports: Mapping[int, int], domain_urls: Mapping[int, str]
+    component: Component, host_ports: Mapping[int, int], domain_urls: Mapping[int, str], host: str = "localhost"
 ) -> tuple[EnvVar, ...]:
     """Return the component's environment with localhost public URLs replaced by its real addresses.
 
-    `host_ports` maps a container port to its host port. `domain_urls` maps it to an HTTPS URL, which takes
+    `host_ports` maps a container port to its port on `host`. `domain_urls` maps it to an HTTPS URL, which takes
     precedence.
     """
     ports = {number: port.port for port in component.ports for number in (port.port, port.host_port) if number}
-    addresses = {port: f"http://localhost:{number}" for port, number in host_ports.items()} | dict(domain_urls)
+    # On a remote host, a port that is limited to one address can't be reached under the host's name.
+    hosts = {port.port: port.host_ip for port in component.ports if port.host_ip and host != "localhost"}
+    addresses = {port: f"http://{join_host_port(hosts.get(port, host), n)}" for port, n in host_ports.items()}
+    addresses |= domain_urls
     first = next((port.port for port in component.ports if port.port in addresses), 0)
 
     def rewrite(variable: EnvVar) -> EnvVar:

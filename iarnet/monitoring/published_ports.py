@@ -1,0 +1,118 @@
+"""Where an application's ports are published, and whether this node can reach those on other machines."""
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import ip_address
+from typing import NamedTuple
+
+from iarnet.models.instance import Instance
+from iarnet.models.listen_address import join_host_port
+from iarnet.models.provider import ProviderInfo
+from iarnet.models.traffic import HTTP_PROTOCOLS, Service
+from iarnet.store.base import Store
+
+_CONNECT_TIMEOUT_S = 1.5
+_SUCCESS_TTL_S, _FAILURE_TTL_S = 60.0, 10.0
+
+
+class PublishedPort(NamedTuple):
+    """A host port of a component. `host` names the provider's machine, unless the port is limited to `host_ip`."""
+
+    component: str
+    provider: ProviderInfo | None
+    scheme: str
+    host: str
+    host_ip: str | None
+    port: int
+
+    @property
+    def address(self) -> str:
+        """The `host:port` to connect to."""
+        return join_host_port(self.host, self.port)
+
+    @property
+    def url(self) -> str:
+        """The address with its scheme."""
+        return f"{self.scheme}://{self.address}"
+
+
+class PublishedPortChecker:
+    """Tries the ports that peers publish. A peer behind NAT can't tell that its address leads nowhere from here."""
+
+    def __init__(self) -> None:
+        self._results: dict[str, tuple[float, bool]] = {}
+
+    async def explain_unreachable(self, app: str, ports: Sequence[PublishedPort]) -> dict[PublishedPort, str]:
+        """Return the reason and the next step for each port that does not work from this node. Takes up to 1.5 s."""
+        reasons = await asyncio.gather(*(self._explain(app, port) for port in ports))
+        return {port: reason for port, reason in zip(ports, reasons, strict=True) if reason}
+
+    async def _explain(self, app: str, port: PublishedPort) -> str:
+        provider = port.provider
+        if provider is None or provider.origin == "internal" or provider.host in ("localhost", port.host_ip):
+            return ""
+        if port.host_ip and ip_address(port.host_ip).is_loopback:
+            return f"{port.component}: {port.url} works only on {provider.id}, because it is a loopback address."
+        if not provider.node_id or port.scheme == "udp" or await self._accepts_connections(port):
+            return ""
+        domain = (
+            "add a domain with `iarnet domains add`, which this node serves, or " if port.scheme == "http" else ""
+        )
+        return (
+            f"{port.component}: this node cannot reach {port.url}; {provider.id} may be behind NAT or a firewall. "
+            f"To reach it from here, {domain}move it with `iarnet deploy {app} --set "
+            f"{port.component}.placement.provider=PROVIDER`."
+        )
+
+    async def _accepts_connections(self, port: PublishedPort) -> bool:
+        now = asyncio.get_running_loop().time()
+        self._results = {address: result for address, result in self._results.items() if now < result[0]}
+        if known := self._results.get(port.address):
+            return known[1]
+        try:
+            async with asyncio.timeout(_CONNECT_TIMEOUT_S):
+                (await asyncio.open_connection(port.host, port.port))[1].close()
+        except (OSError, ValueError):  # includes the timeout
+            self._results[port.address] = (now + _FAILURE_TTL_S, False)
+            return False
+        self._results[port.address] = (now + _SUCCESS_TTL_S, True)
+        return True
+
+
+async def load_published_ports(store: Store, app: str, local_host: str = "localhost") -> list[PublishedPort]:
+    """Return the host ports of an application's instances and of the gateways in front of them.
+
+    Ports on lost providers are omitted if their component has others.
+    """
+    instances, services = await store.instances.list(app=app), await store.traffic.list_services(app)
+    states = await store.providers.list_states()
+    ports = _list_ports(instances, services, {state.info.id: state.info for state in states}, local_host)
+    lost = {state.info.id for state in states if state.status == "unreachable"}
+    available = [port for port in ports if not (port.provider and port.provider.id in lost)]
+    components = {port.component for port in available}
+    return [port for port in ports if port in available or port.component not in components]
+
+
+def _list_ports(
+    instances: Sequence[Instance], services: Iterable[Service], providers: Mapping[str, ProviderInfo], local_host: str
+) -> list[PublishedPort]:
+    def locate(component: str, provider_id: str, scheme: str, host_ip: str | None, port: int) -> PublishedPort:
+        provider = providers.get(provider_id)
+        host = provider.host if provider and provider.origin != "internal" else local_host
+        return PublishedPort(component, provider, scheme, host_ip or host, host_ip, port)
+
+    components = {instance.component for instance in instances}
+    direct = [
+        locate(i.component, i.provider_id, "udp" if p.protocol == "udp" else "http", p.host_ip, p.host_port)
+        for i in instances
+        for p in i.ports
+        if p.host_port
+    ]
+    served = [
+        locate(
+            s.component, s.provider_id, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_ip, s.host_port
+        )
+        for s in services
+        if s.host_port and s.component in components
+    ]
+    return [*direct, *served]
