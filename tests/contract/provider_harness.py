@@ -22,6 +22,7 @@ from iarnet.providers.docker.gateway_container import GatewayImage
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.memory.provider import MemoryProvider
+from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS
 from tests.contract.core_provider import CoreProvider
 from tests.contract.docker_engine import (
     IMAGE,
@@ -256,6 +257,7 @@ class DockerHarness:
         shared_images: tuple[str, ...] | None = None,
     ) -> None:
         self._shared_images = shared_images
+        self.allowlist = NO_PRIVATE_HOSTS
         self.url = url
         self._access = access or EngineAccess(
             lambda: DockerEngineConnection(url), lambda: DockerEngineConnection("unix:///nonexistent/docker.sock")
@@ -286,6 +288,7 @@ class DockerHarness:
             gateway=True,
             gateway_image=gateway_image,
             shared_images=self._shared_images,
+            allowlist=self.allowlist,
         )
         self.providers.append(provider)
         return provider

@@ -52,7 +52,7 @@ async def transfer(request: pytest.FixtureRequest) -> AsyncIterator[Transfer]:
         ):
             image = f"iarnet-test/{harness.app}:transferred"
             harness.image_tags.append(image)
-            source = SingleImageSource(image, await asyncio.to_thread(_build_and_export, harness.client, image))
+            source = SingleImageSource(image, await asyncio.to_thread(build_and_export, harness.client, image))
             assert access.relay
             yield Transfer(harness, access.relay, harness.provider, image, source)
 
@@ -122,7 +122,7 @@ def _partial_images(transfer: Transfer) -> list[str]:
     ]
 
 
-def _build_and_export(client: docker.APIClient, image: str) -> list[bytes]:
+def build_and_export(client: docker.APIClient, image: str) -> list[bytes]:
     """Build, export and remove an image. Its last layer duplicates the first, so the archive holds it once."""
     files = {name: secrets.token_bytes(LAYER_BYTES) for name in ("one", "two")}
     files["Dockerfile"] = f"FROM {IMAGE}\nCOPY one /one\nCOPY two /two\nCOPY one /one\n".encode()

@@ -1,22 +1,31 @@
 """Images on a peer's Docker engine: transfer by layer, and isolation between borrowers and the owner."""
 
 import asyncio
+import base64
+import gzip
+import hashlib
 import io
+import json
 import secrets
 import tarfile
+import threading
 from collections.abc import AsyncIterator, Iterator
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, contextmanager
 from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
 
 from iarnet.errors import ImageUnavailable, ProviderUnavailable
 from iarnet.providers.docker.borrowed_images import name_borrowed_image
-from iarnet.providers.docker.image_archive import ImageArchive
+from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
 from iarnet.providers.peer.provider import PeerProvider
+from iarnet.runtime.ssrf_guard import HostAllowlist
 from tests.contract.docker_engine import IMAGE
-from tests.contract.peer_harness import PeerPair, create_archive, create_peer_pair
-from tests.contract.provider_harness import DockerHarness, SingleImageSource, docker_harness
+from tests.contract.peer_harness import BORROWER, PeerPair, create_archive, create_peer_pair
+from tests.contract.provider_harness import DockerHarness, SingleImageSource, docker_harness, instance_spec
+from tests.integration.test_docker_image_transfer import build_and_export
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
 
@@ -128,6 +137,114 @@ async def test_release_removes_the_images_built_for_the_application(lender: Lend
     assert await lender.first.list_image_volume_paths(NAME) == []
     await lender.first.release(app, 1)
     assert await lender.first.list_image_volume_paths(NAME) is None
+
+
+async def test_runs_an_image_that_an_engine_exported(lender: Lender) -> None:
+    image = f"iarnet-test/{lender.harness.app}:exported"
+    source = SingleImageSource(image, await asyncio.to_thread(build_and_export, lender.harness.client, image))
+    await lender.first.ensure_image(image, source)
+    assert len(lender.sent) == 3, "the engine has the layers of the base image"
+    instance = await lender.first.deploy(instance_spec(lender.harness, image=image, owner=BORROWER))
+    assert (instance.state, instance.image) == ("running", image)
+    assert await asyncio.to_thread(lender.harness.client.images, image) == []
+
+
+async def test_falls_back_to_a_complete_archive(lender: Lender, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The containerd image store refuses partial archives. An invalid one simulates that."""
+    source = create_source([create_layer(), create_layer()])
+    monkeypatch.setattr(LayeredImage, "read_partial", lambda *_, **__: iter([bytes(1024)]))
+    await lender.first.ensure_image(NAME, source)
+    assert (lender.sent, await lender.first.list_image_volume_paths(NAME)) == ([0, 1], [])
+
+
+async def test_sends_compressed_layers_uncompressed(lender: Lender) -> None:
+    layer, file = create_layer(), io.BytesIO()
+    image = LayeredImage(file, ImageArchive(io.BytesIO(create_archive(NAME, [layer]))).config, [NAME])
+    with image.append_layer(0):
+        file.write(gzip.compress(layer))
+    await lender.first.ensure_image(NAME, SingleImageSource(NAME, list(image.read_complete())))
+    assert await lender.first.list_image_volume_paths(NAME) == []
+
+
+async def test_borrower_pulls_without_the_owners_credentials(
+    lender: Lender, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with run_registry() as registry:
+        credentials = {"auths": {registry.address: {"auth": base64.b64encode(b"owner:password").decode()}}}
+        (tmp_path / "config.json").write_text(json.dumps(credentials))
+        monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
+        image = f"{registry.address}/app:1"
+        async with docker_harness() as owner:
+            owner.image_tags.append(image)
+            owner.allowlist = lender.harness.allowlist = HostAllowlist([registry.address])
+            lender.harness.provider = lender.harness.restarted()
+            with pytest.raises(ImageUnavailable, match="Pulling image"):
+                await lender.first.ensure_image(image)
+            await owner.restarted().ensure_image(image)
+            with pytest.raises(ImageUnavailable, match="not available to this member"):
+                await lender.first.ensure_image(image)
+
+            registry.is_private = False
+            await lender.first.ensure_image(image)
+            assert await lender.first.list_image_volume_paths(image) == []
+            await lender.harness.provider.remove_images()
+            await asyncio.to_thread(owner.client.remove_image, image)
+            await lender.first.ensure_image(image)
+            assert await lender.first.list_image_volume_paths(image) == []
+
+
+@dataclass
+class Registry:
+    address: str = ""
+    is_private: bool = True
+
+
+@contextmanager
+def run_registry() -> Iterator[Registry]:
+    """Serve one image under every name, on loopback."""
+    layer, registry = create_layer(), Registry()
+    contents = {
+        "config": ImageArchive(io.BytesIO(create_archive(NAME, [layer]))).config,
+        "layer": gzip.compress(layer),
+    }
+    digests = {name: f"sha256:{hashlib.sha256(content).hexdigest()}" for name, content in contents.items()}
+    kind = "application/vnd.docker.distribution.manifest.v2+json"
+
+    def describe(name: str, media_type: str) -> dict[str, object]:
+        return {
+            "mediaType": f"application/vnd.docker.{media_type}",
+            "size": len(contents[name]),
+            "digest": digests[name],
+        }
+
+    parts = {
+        "config": describe("config", "container.image.v1+json"),
+        "layers": [describe("layer", "image.rootfs.diff.tar.gzip")],
+    }
+    manifest = json.dumps({"schemaVersion": 2, "mediaType": kind, **parts}).encode()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            is_refused = registry.is_private and "Authorization" not in self.headers
+            blob = next((contents[name] for name, digest in digests.items() if self.path.endswith(digest)), manifest)
+            body = b"" if is_refused else blob
+            self.send_response(401 if is_refused else 200)
+            self.send_header("WWW-Authenticate", 'Basic realm="test"')
+            self.send_header("Content-Type", kind)
+            self.send_header("Content-Length", str(len(body)))
+            self.send_header("Docker-Content-Digest", f"sha256:{hashlib.sha256(body).hexdigest()}")
+            self.end_headers()
+            self.wfile.write(body if self.command == "GET" else b"")
+
+        do_HEAD = do_GET
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        registry.address = f"127.0.0.1:{server.server_port}"
+        try:
+            yield registry
+        finally:
+            server.shutdown()
 
 
 def create_source(layers: list[bytes], name: str = NAME) -> SingleImageSource:

@@ -101,7 +101,7 @@ class PeerProviderSupervisor:
         self._infos = {state.info.id: state.info.model_copy(update={"home": self._node}) for state in states}
         self._providers.connect_discovered = self._attach
         for state in states:
-            if not state.is_advertised or await self._has_records(state.info.id):
+            if not state.is_advertised:
                 self._attach(state.info.id)
         try:
             yield
@@ -129,7 +129,7 @@ class PeerProviderSupervisor:
     async def refresh(self) -> None:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""
         async with self._lock:
-            peers = await self._store.peers.list_peers(self._node)
+            peers = [peer for peer in await self._store.peers.list_peers(self._node) if peer.verified]
             if self._is_trusted is None or not (peers or self._infos):
                 return
             stored = {state.info.id: state for state in await self._store.providers.list_states()}
@@ -152,7 +152,7 @@ class PeerProviderSupervisor:
 
     async def _update_attachments(self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo]) -> None:
         assert self._is_trusted is not None
-        members = {peer.info.id: peer for peer in peers if peer.verified}
+        members = {peer.info.id: peer for peer in peers}
         self._alive = {id for id, peer in members.items() if peer.status == "alive"}
         self._infos = {id: each.provider.info for id, each in self._attachments.items()} | dict(advertised)
         for id, attachment in list(self._attachments.items()):

@@ -89,7 +89,7 @@ class ProviderSupervisor:
             raise InvalidInput(
                 f"{self.local_provider_id} is this node's local Docker engine.", where="id", hint="Choose another ID."
             )
-        if any(s.info.node_id and s.info.id == registration.id for s in await self.store.providers.list_states()):
+        if await self._is_discovered(registration.id):
             raise AlreadyExists(f"{registration.id} is a peer's provider.", where="id", hint="Choose another ID.")
         async with self._lock:
             provider = await self.providers.register(registration)
@@ -215,6 +215,9 @@ class ProviderSupervisor:
     def _is_attached(self, provider_id: str) -> bool:
         return any(p.info.id == provider_id for p in self.providers.all())
 
+    async def _is_discovered(self, provider_id: str) -> bool:
+        return any(s.info.node_id and s.info.id == provider_id for s in await self.store.providers.list_states())
+
     async def _attach(self, provider: Provider, *, added: bool = False) -> None:
         """Attach a provider completely or not at all: a partly attached one would never be retried."""
         try:
@@ -266,6 +269,9 @@ class ProviderSupervisor:
                 where=self.local_provider_id,
                 hint=hint,
             )
+        if await self._is_discovered(provider_id):
+            hint = "To stop using a member, run `iarnet network deny NODE`."
+            raise Conflict(f"{provider_id} is a peer's provider.", where=provider_id, hint=hint)
         known = ", ".join(registered) or "none"
         raise NotFound(
             f"Provider {provider_id} is not registered.", where=provider_id, hint=f"Registered providers: {known}."

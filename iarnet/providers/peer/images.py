@@ -7,9 +7,10 @@ request with any number of chunks and then an empty message.
 import asyncio
 import hashlib
 import io
+import shutil
 from collections.abc import AsyncIterator
 from contextlib import ExitStack
-from tempfile import TemporaryFile
+from tempfile import TemporaryFile, gettempdir
 from typing import IO, Literal
 
 from pydantic import Field
@@ -26,6 +27,7 @@ from iarnet.providers.peer.connection import GuardedStream, PeerConnection
 from iarnet.providers.peer.methods import ENSURE_IMAGE, ImageArguments
 
 _MAX_IMAGE_BYTES = 64 << 30
+_DISK_RESERVE_BYTES = 1 << 30
 _MAX_CONFIG_BYTES = 1 << 20
 _MAX_ID_BYTES = 128
 # The borrower exports the whole image before it can send the configuration.
@@ -185,9 +187,10 @@ class _ImageSender:
 
 
 def _append(chunk: bytes, file: IO[bytes], digest: "hashlib._Hash") -> None:
-    digest.update(chunk)
-    try:
-        file.write(chunk)
-    except OSError as error:
+    """Write a chunk, unless that would leave the owner's own processes without temporary space."""
+    disk = shutil.disk_usage(gettempdir())
+    if disk.free - len(chunk) < min(_DISK_RESERVE_BYTES, disk.total // 20):
         hint = "Free space in the temporary directory of the provider's node."
-        raise ImageUnavailable(f"Storing a layer failed: {error.strerror}.", where="TMPDIR", hint=hint) from None
+        raise ImageUnavailable("The provider's node has no space for the image.", where="TMPDIR", hint=hint)
+    digest.update(chunk)
+    file.write(chunk)
