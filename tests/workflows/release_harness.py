@@ -26,9 +26,10 @@ from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.local import BuiltInAnalyzer
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.errors import ProviderRefused, ProviderUnavailable
+from iarnet.gateway.base import Gateways
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.app import Revision
-from iarnet.models.component import Component, HealthCheck, Port, Volume
+from iarnet.models.component import Component, HealthCheck, PlacementConstraints, Port, Volume
 from iarnet.models.deployment import Deployment
 from iarnet.models.edge import Edge
 from iarnet.models.instance import Instance
@@ -76,6 +77,7 @@ class ReleaseHarness:
         broken: Instances that the provider refuses to start.
         removal_outages: How many times the provider is unreachable when each instance is to be removed.
         before_step: Hook that runs before each provider step.
+        placement: The constraints of the next revision, by component.
         last_replicas_removed: Instances that were removed while they were the last of their component.
     """
 
@@ -89,6 +91,8 @@ class ReleaseHarness:
         self.provider = MemoryProvider(
             "memory", home=NODE, owner=NODE, faults=self._fault, pause=self._step, clock=clock
         )
+        self.gateways: Gateways = NoopGateways()
+        self.placement: dict[str, PlacementConstraints] = {}
         self._client = client
         self._directory = directory
         self.secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
@@ -107,7 +111,7 @@ class ReleaseHarness:
         if revision == 1:
             await self.store.apps.create(app, GitSource(url="https://example.org/shop.git"))
             await self.set_provider_status("active")
-        components = tuple(_component(name, revision, self._webs) for name in NAMES)
+        components = tuple(_component(name, revision, self._webs, self.placement.get(name)) for name in NAMES)
         await self.store.revisions.save(
             Revision(
                 app=app,
@@ -201,13 +205,13 @@ class ReleaseHarness:
             store, standalone_node_selector(NODE), "localhost", clock, _unexpected_domain_removal
         )
         instances = InstanceActivities(
-            store, providers, UnavailableImageBuilder(), NoopGateways(), monitors.expect_events
+            store, providers, UnavailableImageBuilder(), self.gateways, monitors.expect_events
         )
         healing = RecoveryActivities(
             store,
             providers,
             UnavailableImageBuilder(),
-            NoopGateways(),
+            self.gateways,
             monitors.expect_events,
             instances.removal_locks,
             self.secrets,
@@ -226,6 +230,7 @@ class ReleaseHarness:
                 watches.get_home_node,
             ],
             node_local=[
+                instances.serve_app,
                 instances.pull_image,
                 instances.deploy_instance,
                 instances.await_instance,
@@ -263,7 +268,7 @@ def all_instance_names(app: str, revision: int, webs: int = 2) -> set[str]:
     }
 
 
-def _component(name: str, revision: int, webs: int) -> Component:
+def _component(name: str, revision: int, webs: int, placement: PlacementConstraints | None) -> Component:
     return Component(
         name=name,
         kind="job" if name == "migrate" else "worker",
@@ -272,6 +277,7 @@ def _component(name: str, revision: int, webs: int) -> Component:
         health=HealthCheck(type="tcp"),
         volumes=(Volume(name="data", path="/data"),) if name == "db" else (),
         replicas=webs if name == "web" else 1,
+        placement=placement,
     )
 
 
