@@ -25,6 +25,10 @@ class PublishedPort(NamedTuple):
     host_ip: str | None
     port: int
 
+    def __hash__(self) -> int:
+        # The provider's description has labels, so it is not hashable.
+        return hash((self.component, self.host, self.port))
+
     @property
     def address(self) -> str:
         """The `host:port` to connect to."""
