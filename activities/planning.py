@@ -276,7 +276,7 @@ class PlanningActivities:
         request, names = prepare.request, [c.name for c in revision.components]
         scope = dependency_closure(request.components, names, revision.edges) if request.components else None
         if prepare.compensation:
-            request = request.model_copy(update={"force": False})
+            request = request.model_copy(update={"force": False, "refusals": ()})
         try:
             return RevisionPlacer(request, revision, snapshot, self._candidate_providers(snapshot)).place(scope)
         except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:

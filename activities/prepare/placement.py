@@ -123,7 +123,13 @@ class RevisionPlacer:
         for demand in (d for d in unspread if self._is_newly_spread(d.component)):
             chosen = snapshot.states[placement.get_provider_id(demand.component) or ""]
             require_tunnels_for_spreading(demand, chosen, states, app)
-        return placement, [f"{WARNING_PREFIX}{d.component} is not spread: only one node can run it" for d in unspread]
+        borrowed = tuple(id for id in placement.provider_ids if snapshot.states[id].info.node_id)
+        return placement.model_copy(update={"borrowed": borrowed}), [
+            *(f"{WARNING_PREFIX}{d.component} is not spread: only one node can run it" for d in unspread),
+            *dict.fromkeys(
+                f"{r.provider_id} refused {r.component or app}: {r.reason}" for r in self._request.refusals
+            ),
+        ]
 
     def _is_newly_spread(self, name: str) -> bool:
         """Check whether this change asks for spreading. Otherwise it may be a failover, which takes what is left."""
@@ -134,7 +140,7 @@ class RevisionPlacer:
         """Return the usable providers that have instances or data of the components outside `names`."""
         others = [component for component in self._revision.components if component.name not in names]
         running = {i.provider_id for i in self._instances for c in others if i.component == c.name}
-        data = (find_data_locations(c, self._snapshot.volumes, self._snapshot.actual) for c in others)
+        data = (find_data_locations(c, self._snapshot.volumes, self._snapshot.actual, self._usable) for c in others)
         return running | ({r.provider_id for locations in data for r in locations.values()} & self._usable)
 
     def _build_demand(self, component: Component) -> PlacementDemand:
@@ -144,10 +150,15 @@ class RevisionPlacer:
             if i.component == component.name and i.replica < max(1, component.replicas):
                 current[i.replica] = tuple(dict.fromkeys((*current.get(i.replica, ()), i.provider_id)))
         held = (spec.resources for spec in snapshot.specs if spec.component == component.name)
+        refusals = (r for r in self._request.refusals if r.component in ("", component.name))
         demand = placement_demand(component, self._get_builder_architecture()).model_copy(
-            update={"current": current, "has_grown": any(component.resources.minus(r) != Resources() for r in held)}
+            update={
+                "current": current,
+                "has_grown": any(component.resources.minus(r) != Resources() for r in held),
+                "refused_by": tuple(refusal.provider_id for refusal in refusals),
+            }
         )
-        locations = find_data_locations(component, snapshot.volumes, snapshot.actual)
+        locations = find_data_locations(component, snapshot.volumes, snapshot.actual, self._usable)
         return pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
 
     def _get_builder_architecture(self) -> str:

@@ -55,8 +55,8 @@ async def delete_volume(
 ) -> None:
     """Delete an orphaned volume with its data. `provider` is required if several providers have the volume.
 
-    With `force`, also delete an idle volume. If the provider is unavailable, `force` deletes only the record, so that
-    the component can start with an empty volume on another provider.
+    With `force`, also delete an idle volume. If the provider is unavailable, `force` deletes only the record, which
+    otherwise ties the component to that provider.
     """
     key = f"{component}/{volume}"
     found = await _find_volume(context, app, key, provider)

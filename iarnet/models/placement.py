@@ -12,6 +12,8 @@ class PlacementDemand(Value):
         resources: What each replica needs.
         architecture: The CPU architecture of its image, if known.
         container_options: The fields of `ContainerOptions` that it sets.
+        peer_refusal: What it asks for that no peer allows, if anything.
+        refused_by: The providers whose owners have refused it during this change.
         pinned: The only provider that may run it.
         replica_pins: The only provider that may run a replica, by replica number.
         current: The usable providers that have an instance of a replica, by replica number, the preferred one first.
@@ -26,6 +28,8 @@ class PlacementDemand(Value):
     needs_secrets: bool = False
     architecture: str = ""
     container_options: tuple[str, ...] = ()
+    peer_refusal: str = ""
+    refused_by: tuple[str, ...] = ()
     constraints: PlacementConstraints = PlacementConstraints()
     pinned: str | None = None
     pinned_because: str = ""
@@ -58,6 +62,14 @@ class ProviderRejection(Value):
     reason: str
 
 
+class OwnerRefusal(Value):
+    """A peer's refusal to run a component or, if `component` is empty, the application."""
+
+    provider_id: str
+    component: str = ""
+    reason: str = ""
+
+
 class ProviderAssignment(Value):
     """The providers chosen for a component, with all scores and rejections.
 
@@ -79,10 +91,14 @@ class ProviderAssignment(Value):
 
 
 class Placement(Value):
-    """The provider assignments of all components, and the policy that produced them."""
+    """The provider assignments of all components, and the policy that produced them.
+
+    `borrowed` lists the assigned providers that belong to peers, whose owners can still refuse the work.
+    """
 
     assignments: tuple[ProviderAssignment, ...] = ()
     policy: str = "fit"
+    borrowed: tuple[str, ...] = ()
 
     @property
     def provider_ids(self) -> tuple[str, ...]:

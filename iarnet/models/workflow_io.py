@@ -6,6 +6,7 @@ from pydantic import Field
 
 from iarnet.models.base import AppName, Value, WorkflowRequest
 from iarnet.models.deployment import DeploymentStatus
+from iarnet.models.placement import OwnerRefusal
 from iarnet.models.plan import ChangeCause
 from iarnet.models.source import GitSource
 
@@ -78,7 +79,7 @@ class ChangeRequest(WorkflowRequest):
     `auto` means `rollback` if an older revision is running, and `hold` otherwise. `orphan_volumes` confirms that the
     deployment may leave data behind. `restart` names components whose instances are replaced even if they are
     unchanged; they get the current values of their secrets. `force` replaces the components that wait for an
-    unreachable provider.
+    unreachable provider. A change adds to `refusals` when it plans again because a peer has refused its part.
     """
 
     app: AppName
@@ -95,6 +96,7 @@ class ChangeRequest(WorkflowRequest):
     observed: dict[str, str] = {}
     on_failure: FailurePolicy = "auto"
     avoid_providers: tuple[str, ...] = ()
+    refusals: tuple[OwnerRefusal, ...] = ()
     keep_data: bool = True
     orphan_volumes: bool = False
     force: bool = False

@@ -49,6 +49,8 @@ def _choose_hint(
         return f"Request less (`iarnet retry {app} --set {override}`), free up capacity, or add a provider."
     if "secrets" in filters:
         return "Trust the member with `iarnet network trust`, or use a provider of this node."
+    if "owner" in filters:
+        return "Remove what peers do not allow, or use a provider of this node."
     if "architecture" in filters:
         return "Use an image from a registry, or deploy from a node that has the provider's architecture."
     if filters & {"provider", "region", "labels"}:

@@ -78,6 +78,16 @@ def filter_by_architecture(demands: Sequence[PlacementDemand], state: ProviderSt
     return None
 
 
+def filter_by_owner(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a peer's provider whose owner has refused a component, or is certain to."""
+    for demand in demands:
+        if state.info.id in demand.refused_by:
+            return f"its owner has refused {demand.component}"
+        if state.info.node_id and demand.peer_refusal:
+            return f"{demand.component} needs {demand.peer_refusal}, which peers do not allow"
+    return None
+
+
 def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider that is not trusted with secrets for a component that uses any."""
     for demand in demands:
@@ -151,6 +161,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),
     ("architecture", filter_by_architecture),
+    ("owner", filter_by_owner),
     ("secrets", filter_by_trust),
     # Last, so that a provider that is rejected for its resources is known to pass all other filters.
     ("resources", filter_by_resources),

@@ -1,6 +1,6 @@
 """The provider that holds a component's data."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from iarnet.models.component import Component
 from iarnet.models.instance import Instance
@@ -20,11 +20,12 @@ def is_volume_of(component: Component, key: str) -> bool:
 
 
 def find_data_locations(
-    component: Component, records: Sequence[VolumeRecord], instances: Sequence[Instance]
+    component: Component, records: Sequence[VolumeRecord], instances: Sequence[Instance], usable: Collection[str]
 ) -> dict[int, VolumeRecord]:
     """Return, for each replica that has data, a volume on the provider that holds it.
 
-    If several providers do, that of the replica's newest instance takes precedence, then the one that was used last.
+    If several providers do, the one that was used last counts. A `usable` provider with the replica's newest instance
+    takes precedence, because a forced replacement that failed has left an empty volume elsewhere.
     """
     own = [record for record in records if is_volume_of(component, record.key)]
     newest = {
@@ -35,7 +36,7 @@ def find_data_locations(
         # Replicas that share a declared volume are never apart.
         if mounted := [r for r in own if component.volumes or _get_replica(r) == replica]:
             provider_id = newest.get(0 if component.volumes else replica)
-            in_use = [record for record in mounted if record.provider_id == provider_id]
+            in_use = [record for record in mounted if record.provider_id == provider_id and provider_id in usable]
             locations[replica] = max(in_use or mounted, key=lambda record: record.epoch)
     return locations
 

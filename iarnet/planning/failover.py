@@ -73,13 +73,13 @@ def find_waiting_components(
     for component in (c for c in revision.components if c.replicas):
         before = previous.get_component(component.name) if previous else None
         is_new_singleton = component.singleton and before is not None and not before.singleton
-        locations = find_data_locations(component, volumes, instances).values()
+        locations = find_data_locations(component, volumes, instances, usable).values()
         unconfirmed = (
             instance
             for instance in instances
             if instance.component == component.name
             and instance.provider_id not in usable
-            and (component.singleton or component.volumes)
+            and (component.singleton or component.volumes or instance.volumes)
             and not is_finished_job(component, instance)
             and (is_new_singleton or not has_successor(instance, instances))
         )

@@ -7,6 +7,7 @@ from datetime import datetime
 from iarnet.models.component import Component, PlacementConstraints
 from iarnet.models.instance import Instance
 from iarnet.models.lease import Lease
+from iarnet.models.peer_workloads import find_component_refusal
 from iarnet.models.placement import Placement, PlacementDemand
 from iarnet.models.plan import Operation
 from iarnet.models.provider import ProviderState
@@ -19,6 +20,7 @@ def placement_demand(component: Component, builder_architecture: str = "") -> Pl
     """Return a component's placement demand. An image built from source has `builder_architecture`."""
     if not component.replicas:  # nothing runs, so nothing may split the application or refuse it
         return PlacementDemand(component=component.name, resources=component.resources, replicas=0)
+    refusal = find_component_refusal(component)
     return PlacementDemand(
         component=component.name,
         resources=component.resources,
@@ -29,6 +31,7 @@ def placement_demand(component: Component, builder_architecture: str = "") -> Pl
         needs_secrets=bool(component.secret_names or SECRET_REFERENCE.search(component.model_dump_json())),
         architecture=builder_architecture if component.build else "",
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
+        peer_refusal=refusal.request if refusal else "",
         constraints=component.placement or PlacementConstraints(),
     )
 

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from temporalio import workflow
-from temporalio.exceptions import ActivityError
+from temporalio.exceptions import ActivityError, FailureError
 
 from activities.analysis import AnalysisActivities
 from activities.deployments import DeploymentRecordActivities
@@ -29,7 +29,7 @@ from activities.options import (
 from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
-from iarnet.errors import IarnetError
+from iarnet.errors import IarnetError, InsufficientCapacity, ProviderRefused, error_from_details
 from iarnet.models.activity_io import (
     BeginChangeInput,
     ChangeKind,
@@ -39,6 +39,7 @@ from iarnet.models.activity_io import (
     VerifyInstancesInput,
 )
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentStatus
+from iarnet.models.placement import OwnerRefusal
 from iarnet.models.plan import KeptInstance, Operation, Plan
 from iarnet.models.watch_state import AutoRestartHold
 from iarnet.models.workflow_io import ChangeRequest, ChangeResult, ImportRequest
@@ -53,6 +54,7 @@ from workflows.runtime.search_attributes import set_search_attributes
 from workflows.runtime.workflow_id import require_workflow_id
 
 _EXECUTION_STEPS = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
+_REFUSAL_CODES = (InsufficientCapacity.__name__, ProviderRefused.__name__)
 
 
 class ChangeSaga:
@@ -68,6 +70,7 @@ class ChangeSaga:
         self._commit = ""
         self._plan: Plan | None = None
         self._executor: PlanExecutor | None = None
+        self._refusal: DeploymentFailure | None = None
         self.tracker = ProgressTracker(request.app)
         self.held_instances: set[str] = set()
 
@@ -112,7 +115,12 @@ class ChangeSaga:
             self.tracker.set_commit(self._commit)
         while (failure := await self._plan_and_execute(deployment)) is not None:
             await self._remove_failed(deployment)
-            self._request = self._request.model_copy(update={"observed": self._request.observed | failure.observed})
+            request = self._request
+            learned = {
+                "observed": request.observed | failure.observed,
+                "refusals": (*request.refusals, *self._list_refusals(failure)),
+            }
+            self._request = request.model_copy(update=learned)
         if self._kind == "delete":
             self._enter_step("cleaning up")
             # Shielded: once the sources are deleted, the application cannot be restored.
@@ -122,10 +130,17 @@ class ChangeSaga:
         """Plan and execute once.
 
         Returns:
-            None on success, or a failure with new observations (such as the actual port) that justify replanning.
+            None on success, or a failure that justifies replanning: a peer's refusal, or new observations such as
+            the actual port.
         """
         self._enter_step("planning")
-        self._plan = await self._prepare(deployment, self._request, self._kind)
+        try:
+            self._plan = await self._prepare(deployment, self._request, self._kind)
+        except FailureError as error:
+            # Without another candidate, the owner's reason and hint are more useful than the placement's.
+            if self._refusal and to_deployment_failure(error).code == InsufficientCapacity.__name__:
+                raise error_from_details(self._refusal.model_dump()) from error
+            raise
         self.tracker.set_plan(self._plan)
         set_search_attributes(revision=self._plan.revision)
         self._enter_step(_EXECUTION_STEPS[self._kind])
@@ -138,6 +153,9 @@ class ChangeSaga:
         except (ActivityError, IarnetError) as error:
             raise_if_cancelled()
             failure = to_deployment_failure(error)
+            if self._list_refusals(failure):
+                self._refusal = failure
+                return failure
             known = failure.observed.keys() <= self._request.observed.keys()
             if known or self._request.revision is not None:
                 raise
@@ -145,6 +163,19 @@ class ChangeSaga:
         raise_if_cancelled()  # cancellation may arrive together with the last operation's result
         await self._verify_instances(deployment, self._plan)
         return None
+
+    def _list_refusals(self, failure: DeploymentFailure) -> list[OwnerRefusal]:
+        """Return the peer's refusal that caused the failure. One that is known does not count, so replanning ends."""
+        if self._executor is None or failure.code not in _REFUSAL_CODES:
+            return []
+        known = {(refusal.provider_id, refusal.component) for refusal in self._request.refusals}
+        return [
+            OwnerRefusal(provider_id=op.provider_id, component=op.component, reason=failure.message)
+            for op in self._executor.failed[:1]
+            if op.kind in ("serve", "pull", "deploy")
+            and op.provider_id in self._executor.plan.placement.borrowed
+            and (op.provider_id, op.component) not in known
+        ]
 
     async def _verify_instances(self, deployment: Deployment, plan: Plan) -> None:
         """Check that no new or kept instance was lost while the plan was executed."""

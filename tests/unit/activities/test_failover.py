@@ -187,6 +187,15 @@ async def test_forced_replacement_is_not_undone_when_the_provider_returns(cluste
     assert {volume.provider_id for volume in await cluster.store.volumes.list("shop")} == {"one", "three"}
 
 
+async def test_second_force_returns_to_the_newer_data(cluster: Cluster) -> None:
+    await cluster.start(DB)
+    await cluster.set_provider_status(one="unreachable")
+    await cluster.change(force=True, settings={"db.placement.provider": "two"})
+    await cluster.change(settings={"db.replicas": "0", "db.placement.provider": ""})
+    await cluster.change(force=True, settings={"db.replicas": "1"})
+    assert cluster.locate("db") == ["one", "two"]
+
+
 async def test_finished_job_does_not_run_again_while_its_database_waits(cluster: Cluster) -> None:
     await cluster.start(DB, WEB, worker("seed", kind="job", needs="[db]"))
     assert [op.component for op in (await cluster.lose("one")).operations if op.kind == "deploy"] == ["web"]
