@@ -13,6 +13,15 @@ Otherwise Envoy's allocator can't use them and caches free memory per thread ins
 https://github.com/google/tcmalloc/issues/144.
 """
 
+INTERNAL_LISTENERS = {
+    "name": "envoy.bootstrap.internal_listener",
+    "typed_config": {
+        "@type": "type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener",
+        "buffer_size_kb": 1500,  # not a multiple of the 1 MiB that Envoy reads at once; see `tunnel_protocol`
+    },
+}
+"""The bootstrap extension that tunnels need."""
+
 _FLUSH_MS = 200
 # Connecting to a stopped node's Unix socket fails immediately, so the back-off decides how soon Envoy finds a
 # restarted node.
@@ -57,6 +66,7 @@ def build_envoy_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any
     return {
         "node": {"id": "gateway", "cluster": "iarnet"},
         "admin": {"address": {"pipe": {"path": str(paths.admin), "mode": 0o600}}},
+        "bootstrap_extensions": [INTERNAL_LISTENERS],
         "dynamic_resources": {"ads_config": ads, "cds_config": from_ads, "lds_config": from_ads},
         "static_resources": {"clusters": [_ads_cluster(paths.ads)]},
         "stats_config": {"stats_matcher": {"inclusion_list": {"patterns": _GLOBAL_STATS}}},
@@ -64,7 +74,10 @@ def build_envoy_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, Any
             "layers": [
                 {
                     "name": "bootstrap",
-                    "static_layer": {**access_log_runtime_value(access_log), **_RELAXED_REGEX_LIMITS},
+                    "static_layer": {
+                        **access_log_runtime_value(access_log),
+                        **_RELAXED_REGEX_LIMITS,
+                    },
                 },
                 {"name": "admin", "admin_layer": {}},
             ]

@@ -7,14 +7,16 @@ pages on outlier detection, circuit breakers and endpoints.
 from datetime import timedelta
 from functools import lru_cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from envoy.config.cluster.v3.cluster_pb2 import Cluster
 from envoy.config.endpoint.v3.endpoint_pb2 import ClusterLoadAssignment
 from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpProtocolOptions
+from google.protobuf.struct_pb2 import Struct, Value
 
 from iarnet.gateway.envoy.config.health_checks import build_health_check
 from iarnet.gateway.envoy.config.stats_matcher import stats_inclusion_metadata
+from iarnet.gateway.envoy.config.tunnel_protocol import HANDSHAKE_CLIENT
 from iarnet.gateway.envoy.config.typed_config import pack_protobuf_any
 from iarnet.gateway.envoy.stats import circuit_breakers, parser
 from iarnet.models.component import CircuitBreakerLimits, HealthCheck, OutlierDetection
@@ -22,6 +24,9 @@ from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, EndpointState, PortP
 
 CONNECT_TIMEOUT_S = 1
 """Instances are one bridge away, so one that takes longer to connect is down and the next one is tried."""
+
+_REMOTE_CONNECT_TIMEOUT_S = 2
+"""Reaching a remote instance takes three round trips between the gateways."""
 
 UPSTREAM_IDLE_TIMEOUT_S = 1
 """Idle timeout of connections to instances.
@@ -50,6 +55,16 @@ _HEALTH_STATUS: dict[EndpointState, str] = {
 
 _UNLIMITED = 1_000_000
 
+NO_LIMITS = {
+    "thresholds": [
+        {name: {"value": _UNLIMITED} for name in ("max_connections", "max_pending_requests", "max_requests")}
+    ]
+}
+"""Circuit breakers that never open. Envoy's default limits are 1,024."""
+
+_REMOTE_MATCH = Struct(fields={"remote": Value(bool_value=True)})
+_REMOTE_SOCKET = {"name": "remote", "match": _REMOTE_MATCH, "transport_socket": HANDSHAKE_CLIENT}
+
 _DEFAULT_OUTLIER_DETECTION = {
     # Eject only on connection failures. Any response, even a 503, comes from the application.
     "split_external_local_origin_errors": True,
@@ -70,6 +85,15 @@ _DEFAULT_OUTLIER_DETECTION = {
     "max_ejection_percent": {"value": 49},
 }
 
+IMMEDIATE_HEALTH = {
+    # Disable panic mode, which routes to all endpoints, even suspended ones, when few are healthy.
+    "healthy_panic_threshold": {"value": 0},
+    # By default a health change takes up to a second to reach the worker threads.
+    "update_merge_window": timedelta(0),
+    # Distinguishes an endpoint that has not been checked yet from one that fails its check.
+    "ignore_new_hosts_until_first_hc": True,
+}
+
 _NO_HEALTH_CHECK = {"disable_active_health_check": True}
 
 _NO_SPILLOVER = {"overprovisioning_factor": {"value": 1_000_000}}
@@ -78,11 +102,20 @@ _NO_SPILLOVER = {"overprovisioning_factor": {"value": 1_000_000}}
 By default traffic spills over to the next level when less than 72 % of the endpoints are healthy.
 """
 
-_KEEPALIVE = {
+TCP_KEEPALIVE = {
     "keepalive_time": {"value": KEEPALIVE_IDLE_S},
     "keepalive_interval": {"value": KEEPALIVE_INTERVAL_S},
     "keepalive_probes": {"value": KEEPALIVE_PROBES},
 }
+
+
+class RemoteAddress(NamedTuple):
+    """The listener through which one port of a remote instance is reached. Only a UDP listener has an IP address."""
+
+    instance: str
+    listener: str
+    udp_ip: str = ""
+    udp_port: int = 0
 
 
 def cluster_name(service: Service, revision: int | None = None) -> str:
@@ -105,6 +138,7 @@ def build_cluster(
     limits: CircuitBreakerLimits | None = None,
     ejection: OutlierDetection | None = None,
     health_log: Path | None = None,
+    has_tunnels: bool = False,
 ) -> Any:
     """Build an Envoy cluster. Its endpoints are delivered separately, so changing one affects no other connection.
 
@@ -116,8 +150,10 @@ def build_cluster(
         limits: Circuit breaker limits; unlimited by default.
         ejection: Outlier detection by 5xx responses, which replaces ejection on connection failures.
         health_log: File to which Envoy appends health check events.
+        has_tunnels: Whether the cluster may have remote endpoints.
     """
     uses_http = protocol in HTTP_PROTOCOLS or _is_grpc_check(check)
+    has_handshake = has_tunnels and protocol in HTTP_PROTOCOLS
     stat_names = [
         *parser.traffic_stat_names(name, protocol),
         *(circuit_breakers.breaker_stat_names(name) if limits else []),
@@ -127,17 +163,10 @@ def build_cluster(
         metadata=stats_inclusion_metadata(stat_names),
         type="EDS",
         eds_cluster_config={"eds_config": {"ads": {}, "resource_api_version": "V3"}},
-        connect_timeout=timedelta(seconds=CONNECT_TIMEOUT_S),
+        connect_timeout=timedelta(seconds=_REMOTE_CONNECT_TIMEOUT_S if has_handshake else CONNECT_TIMEOUT_S),
         # Picks the less busy of two random endpoints: slow ones get less, and long-lived connections spread evenly.
         lb_policy="LEAST_REQUEST",
-        common_lb_config={
-            # Disable panic mode, which routes to all endpoints, even suspended ones, when few are healthy.
-            "healthy_panic_threshold": {"value": 0},
-            # By default a health change takes up to a second to reach the worker threads.
-            "update_merge_window": timedelta(0),
-            # Distinguishes an endpoint that has not been checked yet from one that fails its check.
-            "ignore_new_hosts_until_first_hc": True,
-        },
+        common_lb_config=IMMEDIATE_HEALTH,
         circuit_breakers=_circuit_breakers(limits or CircuitBreakerLimits()),
         outlier_detection=_DEFAULT_OUTLIER_DETECTION | _eject_on_5xx(ejection)
         if ejection
@@ -145,8 +174,9 @@ def build_cluster(
         health_checks=[build_health_check(check, health_log)] if check else [],
         # By default a removed endpoint stays in the cluster for as long as it is healthy.
         ignore_health_on_host_removal=True,
-        upstream_connection_options={"tcp_keepalive": _KEEPALIVE},
-        typed_extension_protocol_options=_http_options(check, http2=http2) if uses_http else {},
+        upstream_connection_options={"tcp_keepalive": TCP_KEEPALIVE},
+        transport_socket_matches=[_REMOTE_SOCKET] if has_handshake else [],
+        typed_extension_protocol_options=build_http_options(check, http2=http2) if uses_http else {},
     )
 
 
@@ -179,7 +209,7 @@ def _eject_on_5xx(ejection: OutlierDetection) -> dict[str, Any]:
     }
 
 
-def _http_options(check: HealthCheck | None, *, http2: bool) -> dict[str, Any]:
+def build_http_options(check: HealthCheck | None, *, http2: bool) -> dict[str, Any]:
     """Build the upstream HTTP options. By default an instance receives the protocol that its client uses."""
     # The idle timeout would cut off a health check that is waiting for its response.
     limit = "max_connection_duration" if check and check.type in ("http", "grpc") else "idle_timeout"
@@ -207,21 +237,27 @@ def _is_grpc_check(check: HealthCheck | None) -> bool:
 
 @lru_cache(maxsize=2_000)
 def build_load_assignment(
-    name: str, port: int, endpoints: tuple[Endpoint, ...], ejection: OutlierDetection | None
+    name: str,
+    port: int,
+    endpoints: tuple[Endpoint, ...],
+    ejection: OutlierDetection | None,
+    remote: tuple[RemoteAddress, ...] = (),
 ) -> Any:
     """Build a cluster's load assignment: the address, health status and weight of each endpoint.
 
     A held endpoint receives no new requests but can finish those in flight. While one is held and no active endpoint
     is healthy, new requests wait: they retry against placeholder addresses at a lower priority, which Envoy uses only
     while the higher priority has no healthy endpoint. If `ejection` is set, connection failures eject nothing, so no
-    placeholders are added to account for them.
+    placeholders are added to account for them. `remote` locates the endpoints on other providers.
     """
-    by_address: dict[str, Endpoint] = {}
+    remote_by_instance = {address.instance: address for address in remote}
+    by_address: dict[tuple[str, str], Endpoint] = {}
     for endpoint in sorted(endpoints, key=lambda e: (e.state == "active", e.instance)):
-        by_address[endpoint.address] = endpoint  # a reused address belongs to the active endpoint
+        # A reused address belongs to the active endpoint.
+        by_address[endpoint.provider_id, endpoint.address] = endpoint
     unique = sorted(by_address.values(), key=lambda e: e.instance)
     queues_requests = any(e.state == "held" for e in endpoints)
-    hosts = [_lb_endpoint(e, port) for e in unique]
+    hosts = [_lb_endpoint(e, port, remote_by_instance.get(e.instance)) for e in unique]
     if ejection is None:
         active = [e for e in unique if e.state == "active"]
         queues_requests = queues_requests or (len(active) == 1 and len(unique) > 2)
@@ -257,21 +293,29 @@ def _retry_placeholders(count: int) -> list[dict[str, Any]]:
     ]
 
 
-def _lb_endpoint(endpoint: Endpoint, port: int) -> dict[str, Any]:
+def _lb_endpoint(endpoint: Endpoint, port: int, remote: RemoteAddress | None) -> dict[str, Any]:
     """Build an endpoint entry.
 
-    Suspended endpoints are not health-checked, so readmission triggers an immediate check.
+    Suspended endpoints are not health-checked, so readmission triggers an immediate check. Remote endpoints are
+    checked by their own gateway.
     """
-    check_config = {"hostname": f"{endpoint.address}:{port}"}
+    is_checked = endpoint.state != "suspended" and not remote
     return {
         "endpoint": {
-            "address": _socket_address(endpoint.address, port),
+            "address": _remote_address(remote) if remote else _socket_address(endpoint.address, port),
             "hostname": endpoint.instance,  # only used to identify it in the admin API
-            "health_check_config": _NO_HEALTH_CHECK if endpoint.state == "suspended" else check_config,
+            "health_check_config": {"hostname": f"{endpoint.address}:{port}"} if is_checked else _NO_HEALTH_CHECK,
         },
+        "metadata": {"filter_metadata": {"envoy.transport_socket_match": _REMOTE_MATCH}} if remote else None,
         "health_status": _HEALTH_STATUS[endpoint.state],
         "load_balancing_weight": {"value": endpoint.weight},
     }
+
+
+def _remote_address(remote: RemoteAddress) -> dict[str, Any]:
+    if remote.udp_ip:
+        return _socket_address(remote.udp_ip, remote.udp_port)
+    return {"envoy_internal_address": {"server_listener_name": remote.listener}}
 
 
 def _socket_address(address: str, port: int) -> dict[str, Any]:

@@ -75,7 +75,7 @@ EXACT_CONNECTION_BALANCE: dict[str, Any] = {"exact_balance": {}}
 By default the first thread to wake may accept all of them and keeps them for their lifetime.
 """
 
-_LARGEST_DATAGRAM = {"max_rx_datagram_size": {"value": 65535}}
+LARGEST_DATAGRAM = {"max_rx_datagram_size": {"value": 65535}}
 _NO_TIMEOUT = timedelta(0)
 _FALSE = {"value": False}
 
@@ -92,18 +92,16 @@ _REUSE_PORT = {
 The kernel then gives each connection to the socket with the most specific address.
 """
 
-SOCKET_OPTIONS = [
-    _REUSE_PORT,
-    *(
-        {"level": level, "name": name, "int_value": value, "state": "STATE_LISTENING"}
-        for level, name, value in (
-            (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S),
-            (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES),
-        )
-    ),
+KEEPALIVE_OPTIONS = [
+    {"level": level, "name": name, "int_value": value, "state": "STATE_LISTENING"}
+    for level, name, value in (
+        (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
+        (socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S),
+        (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S),
+        (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, KEEPALIVE_PROBES),
+    )
 ]
+SOCKET_OPTIONS = [_REUSE_PORT, *KEEPALIVE_OPTIONS]
 
 
 @dataclass(frozen=True)
@@ -186,8 +184,8 @@ def build_listener(bind: ListenerAddress, *, only_http: bool, log: Path | None =
     if bind.udp:
         return Listener(
             **common,
-            socket_options=_bridge_options(bind),
-            udp_listener_config={"downstream_socket_config": _LARGEST_DATAGRAM},
+            socket_options=build_interface_options(bind.bridge),
+            udp_listener_config={"downstream_socket_config": LARGEST_DATAGRAM},
             listener_filters=[_udp_proxy(bind)],
         )
     return Listener(
@@ -196,16 +194,16 @@ def build_listener(bind: ListenerAddress, *, only_http: bool, log: Path | None =
         # Otherwise all threads share one. Either way, `connection_balance_config` spreads the connections.
         enable_reuse_port={"value": bool(bind.bridge)},
         connection_balance_config=EXACT_CONNECTION_BALANCE,
-        socket_options=[*SOCKET_OPTIONS, *_bridge_options(bind)],
+        socket_options=[*SOCKET_OPTIONS, *build_interface_options(bind.bridge)],
         **_filter_chains(bind, only_http=only_http, log=log),
         **(_protocol_detection(bind) if bind.http else {}),
     )
 
 
-def _bridge_options(bind: ListenerAddress) -> list[dict[str, Any]]:
-    """Return the socket options that accept packets only from the bridge. A source address can be forged."""
+def build_interface_options(interface: str) -> list[dict[str, Any]]:
+    """Return the socket options that accept packets only from an interface. A source address can be forged."""
     option = {"level": socket.SOL_SOCKET, "name": _SO_BINDTODEVICE, "state": "STATE_PREBIND"}
-    return [{**option, "buf_value": bind.bridge.encode()}] if bind.bridge else []
+    return [{**option, "buf_value": interface.encode()}] if interface else []
 
 
 def _protocol_detection(bind: ListenerAddress) -> dict[str, Any]:
@@ -308,6 +306,6 @@ def _udp_proxy(bind: ListenerAddress) -> dict[str, Any]:
         stat_prefix="udp",
         matcher=to_root_matcher(build_source_subnet_matcher(bind.subnet, to_service)),
         idle_timeout=timedelta(seconds=UDP_SESSION_TIMEOUT_S),
-        upstream_socket_config=_LARGEST_DATAGRAM,
+        upstream_socket_config=LARGEST_DATAGRAM,
     )
     return build_envoy_extension_config("envoy.filters.udp_listener.udp_proxy", proxy)

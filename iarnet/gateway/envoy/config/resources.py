@@ -9,14 +9,24 @@ from typing import Any
 from google.protobuf.message import Message
 
 from iarnet.gateway.envoy.config.clusters import (
+    RemoteAddress,
     build_cluster,
     build_load_assignment,
     cluster_name,
     http1_cluster_name,
 )
+from iarnet.gateway.envoy.config.inbound_tunnels import build_inbound_cluster
 from iarnet.gateway.envoy.config.listeners import build_listener, listener_addresses
+from iarnet.gateway.envoy.config.outbound_tunnels import (
+    Tunnel,
+    build_gateway_cluster,
+    build_outbound_listener,
+    locate_remote_endpoint,
+)
 from iarnet.gateway.envoy.config.routes import build_route_configuration
+from iarnet.gateway.envoy.config.tunnel_protocol import endpoint_key
 from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, Route, Service
+from iarnet.models.tunnels import AppTunnels
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
 XdsResources = dict[str, dict[str, Message]]
@@ -42,10 +52,12 @@ def build_xds_resources(
     has_domains: bool = False,
     health_log: Path | None = None,
     access_log: Path | None = None,
+    tunnels: AppTunnels | None = None,
 ) -> XdsResources:
     """Build the xDS resources of one app on one provider. The result does not depend on the order of the inputs.
 
-    Routes and route backends that have no endpoint are omitted.
+    Routes and route backends that have no endpoint are omitted. An endpoint whose provider is not the services' is
+    remote; it is omitted unless both providers take part in `tunnels`.
 
     Args:
         services: The app's services.
@@ -56,12 +68,20 @@ def build_xds_resources(
         has_domains: Whether the app has domains, which need HTTP/1.1 variants of its clusters.
         health_log: File for health check events.
         access_log: File for failed and sampled requests.
+        tunnels: The app's participants. The gateway's `TunnelSync` must have them first, because it supplies the key.
 
     Raises:
         ValueError: Two services share an address and port.
     """
     services = sorted(services, key=lambda s: s.name)
-    resolver = RouteResolver(services, endpoints if routing_endpoints is None else routing_endpoints)
+    provider_id = services[0].provider_id if services else ""
+    tunnels = tunnels if tunnels and tunnels.find(provider_id) and len(tunnels.participants) > 1 else None
+    reachable = {p.provider_id for p in tunnels.participants} if tunnels else {provider_id}
+    endpoints = [e for e in endpoints if e.provider_id in reachable]
+    routable = (
+        endpoints if routing_endpoints is None else [e for e in routing_endpoints if e.provider_id in reachable]
+    )
+    resolver = RouteResolver(services, routable)
     routes_by_service: dict[str, list[ResolvedRoute[Service]]] = defaultdict(list)
     for resolved in map(resolver.resolve, routes):
         if resolved.service:
@@ -78,10 +98,12 @@ def build_xds_resources(
             protocol=service.protocol,
             check=service.health,
             health_log=health_log,
+            has_tunnels=tunnels is not None,
             **_resilience_options(service),
         )
         instances = _endpoints_of_revision(revision, endpoints_by_component[service.component])
-        built[ENDPOINTS_TYPE][name] = build_load_assignment(name, service.port, instances, service.ejection)
+        remote = _add_tunnel_resources(built, service, instances, tunnels) if tunnels else ()
+        built[ENDPOINTS_TYPE][name] = build_load_assignment(name, service.port, instances, service.ejection, remote)
         if has_domains and service.protocol in HTTP_PROTOCOLS and not _supports_http2(service):
             # Browsers use HTTP/2 over TLS, but most applications don't support it.
             http1_name = http1_cluster_name(name)
@@ -90,10 +112,11 @@ def build_xds_resources(
                 protocol=service.protocol,
                 http2=False,
                 check=service.health,
+                has_tunnels=tunnels is not None,
                 **_resilience_options(service),
             )
             built[ENDPOINTS_TYPE][http1_name] = build_load_assignment(
-                http1_name, service.port, instances, service.ejection
+                http1_name, service.port, instances, service.ejection, remote
             )
     for bind in listener_addresses(services, publish_address):
         listener_routes = tuple(routes_by_service[bind.service.name])
@@ -104,6 +127,25 @@ def build_xds_resources(
         if bind.http:
             built[ROUTES_TYPE][bind.name] = build_route_configuration(bind.name, bind.service, listener_routes)
     return built
+
+
+def _add_tunnel_resources(
+    built: XdsResources, service: Service, endpoints: Sequence[Endpoint], tunnels: AppTunnels
+) -> tuple[RemoteAddress, ...]:
+    """Add what carries a service's traffic to and from other gateways, and locate its remote endpoints."""
+    gateways = {participant.provider_id: participant.gateway for participant in tunnels.participants}
+    own_key_hash, addresses = gateways[service.provider_id].key_hash, []
+    for endpoint in sorted(endpoints, key=lambda e: e.instance):
+        if endpoint.provider_id == service.provider_id:
+            inbound = build_inbound_cluster(service, endpoint)
+            built[CLUSTER_TYPE][inbound.name] = inbound
+            continue
+        tunnel = Tunnel(service.app, tunnels.id, own_key_hash, gateways[endpoint.provider_id], service.transport)
+        built[CLUSTER_TYPE][tunnel.cluster] = build_gateway_cluster(tunnel)
+        addresses.append(address := locate_remote_endpoint(service, endpoint, own_key_hash))
+        key = endpoint_key(service, endpoint)
+        built[LISTENER_TYPE][address.listener] = build_outbound_listener(address, key, service.protocol, tunnel)
+    return tuple(addresses)
 
 
 def _undeclared_services(declared: Sequence[Service], endpoints: Sequence[Endpoint]) -> list[Service]:

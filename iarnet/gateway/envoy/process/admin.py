@@ -55,11 +55,11 @@ class EnvoyAdminClient:
         return by_instance
 
     async def failing_targets(self) -> set[HealthCheckTarget]:
-        """Return the targets that fail their active health check, across all apps. Raises `GatewayUnavailable`."""
+        """Return the local targets that fail their health check, across all apps. Raises `GatewayUnavailable`."""
         return {
             HealthCheckTarget(cluster, host["address"]["socket_address"]["address"])
             for cluster, host in await self._host_statuses()
-            if _has_failed_health_check(host.get("health_status", {}))
+            if "socket_address" in host["address"] and _has_failed_health_check(host.get("health_status", {}))
         }
 
     async def stats(self, pattern: str) -> str:
@@ -73,6 +73,16 @@ class EnvoyAdminClient:
     async def set_runtime(self, values: Mapping[str, int]) -> None:
         """Override runtime values until Envoy exits. Raises `GatewayUnavailable`."""
         await self._request("POST", "/runtime_modify", {key: str(value) for key, value in values.items()})
+
+    async def list_bootstrap_extensions(self) -> list[str]:
+        """Return the names of the bootstrap extensions that Envoy was started with. Raises `GatewayUnavailable`."""
+        response = await self._request("GET", "/config_dump", {"mask": "bootstrap.bootstrap_extensions"})
+        bootstraps = (config.get("bootstrap", {}) for config in response.json().get("configs", []))
+        return [extension["name"] for each in bootstraps for extension in each.get("bootstrap_extensions", [])]
+
+    async def quit(self) -> None:
+        """Make Envoy exit. Raises `GatewayUnavailable`."""
+        await self._request("POST", "/quitquitquit", {})
 
     async def reopen_logs(self) -> None:
         """Make Envoy reopen its log files after rotation. Raises `GatewayUnavailable`."""

@@ -137,7 +137,9 @@ class AdsServer:
         if state is None:
             return
         with suppress(TimeoutError):
-            await asyncio.wait_for(state.in_sync.wait(), timeout_s)
+            async with asyncio.timeout(timeout_s):
+                while not state.in_sync.is_set():  # a new connection can clear it before this task wakes up
+                    await state.in_sync.wait()
         if state.rejection is not None:
             raise state.rejection
         if not state.in_sync.is_set():

@@ -1,0 +1,80 @@
+"""A gateway's tunnel key. Other gateways recognize it by its hash, so its certificate is self-signed."""
+
+import os
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from hashlib import sha256
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    PublicFormat,
+    load_pem_private_key,
+)
+
+from iarnet.errors import InvalidConfig
+
+_NOT_BEFORE = datetime(2000, 1, 1, tzinfo=UTC)
+_NO_EXPIRY = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)  # RFC 5280, section 4.1.2.5
+
+
+@dataclass(frozen=True)
+class TunnelIdentity:
+    """A key and its certificate as PEM, and the hash that `TunnelGateway.key_hash` describes."""
+
+    key: str = field(repr=False)
+    certificate: str
+    key_hash: str
+
+
+def load_identity(path: Path) -> TunnelIdentity:
+    """Read the identity in `path`, first creating the file if it is missing.
+
+    Raises:
+        InvalidConfig: The file is damaged, or can't be read or written.
+    """
+    try:
+        if not path.exists():
+            _write_private(path, _generate_pem())
+        pem = path.read_bytes()
+        key, certificate = load_pem_private_key(pem, password=None), x509.load_pem_x509_certificate(pem)
+        if not isinstance(key, ec.EllipticCurvePrivateKey) or key.public_key() != certificate.public_key():
+            raise ValueError("the key does not match the certificate")
+    except (OSError, ValueError, TypeError) as error:
+        raise InvalidConfig(
+            f"The gateway's tunnel key is unusable: {error}",
+            where=str(path),
+            hint="Check that the directory is writable, and delete the file. A new key is then created.",
+        ) from error
+    return TunnelIdentity(
+        _encode_key(key).decode(),
+        certificate.public_bytes(Encoding.PEM).decode(),
+        sha256(key.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest(),
+    )
+
+
+def _generate_pem() -> bytes:
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "gateway")])
+    builder = x509.CertificateBuilder(
+        name, name, key.public_key(), x509.random_serial_number(), _NOT_BEFORE, _NO_EXPIRY
+    )
+    return _encode_key(key) + builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)
+
+
+def _encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
+    return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+
+
+def _write_private(path: Path, data: bytes) -> None:
+    new = path.with_name(f"{path.name}.new")
+    with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    new.replace(path)
