@@ -37,6 +37,10 @@ class ConfiguredNode(NodeProcess):
     def list_statuses(self) -> dict[str, str]:
         return {address: node["status"] for address, node in self.list_nodes().items()}
 
+    def is_connected_to(self, other: "ConfiguredNode") -> bool:
+        peers = self.api("GET", "/api/v1/peers").json()["peers"]
+        return any(peer["info"]["name"] == other.name and peer["is_connected"] for peer in peers)
+
 
 def run_with_flags(*flags: str) -> None:
     sys.argv = ["iarnet", "up", *flags]
@@ -112,7 +116,9 @@ def test_killed_node_is_dead_and_returns(nodes: list[ConfiguredNode]) -> None:
     def wait_for_status(status: str) -> None:
         until(lambda: all(each.list_statuses().get(victim.peer_address) == status for each in others), status, 120)
 
-    wait_for_status("active")
+    # A peer that is known only from its own calls may be behind NAT, so it has two minutes to call again.
+    for observer in others:
+        until(partial(observer.is_connected_to, victim), f"{observer.name} has called {victim.name}")
     victim.kill()
     wait_for_status("dead")
     assert others[0].list_nodes()[victim.peer_address]["providers"] == []

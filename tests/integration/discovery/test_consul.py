@@ -85,6 +85,7 @@ async def test_outage_is_logged_once_and_registrations_are_restored(consul: Path
         assert [w["problem"].startswith("http://127.0.0.1:8500 is unreachable") for w in warnings] == [True, True]
         with server.run():
             await a.wait_for(A)
+            await eventually(lambda: len(list_events(logs, "info", "recovered")) >= 2)
             server.kill()
             await eventually(lambda: len(list_events(logs, "warning")) >= 4)
             await a.wait_for(A)
