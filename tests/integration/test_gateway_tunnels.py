@@ -4,6 +4,7 @@ import asyncio
 import os
 import signal
 import socket
+import ssl
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable
 from contextlib import closing, suppress
@@ -15,11 +16,12 @@ import pytest
 
 from iarnet.errors import GatewayRefused
 from iarnet.gateway.envoy.config import bootstrap
+from iarnet.gateway.envoy.config.tunnel_protocol import endpoint_key, server_name
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.models.component import HealthCheck
-from iarnet.models.traffic import ServedPort
-from iarnet.models.tunnels import AppTunnels, Participant
+from iarnet.models.traffic import ServedPort, Service
+from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress, TunnelGateway
 from tests.integration.gateway_harness import eventually
 from tests.integration.tunnel_sites import (
     INSTANCE_IP,
@@ -31,6 +33,7 @@ from tests.integration.tunnel_sites import (
     Sites,
     deploy,
     open_sites,
+    run_on,
 )
 
 HTTP = ServedPort(component="api", port=8000)
@@ -42,6 +45,27 @@ UDP = ServedPort(component="dns", port=5300, protocol="udp")
 async def sites(tmp_path: Path) -> AsyncIterator[Sites]:
     async with open_sites(tmp_path) as opened:
         yield opened
+
+
+@pytest.fixture(params=["direct", "relayed"])
+async def pair(sites: Sites, request: pytest.FixtureRequest) -> tuple[Site, Site]:
+    """Two sites. The second is reached directly, or is behind NAT and reached through a third host."""
+    a = await sites.add("a")
+    if request.param == "direct":
+        return a, await sites.add("b")
+    return a, await add_relayed_site(sites, "b", Site("hub", sites.internet.add_host(), sites.directory, sites.stack))
+
+
+async def add_relayed_site(sites: Sites, name: str, hub: Site) -> Site:
+    """Add a site behind NAT, for which the hub's host relays."""
+    site = await sites.add(name, sites.internet.add_host_behind_nat())
+    gateway = await site.tunnels.describe()
+    relay, dialer = hub.create_relay(), site.create_relay()
+    await run_on(hub.host, lambda: relay.set_clients({name: gateway.key_hash}))
+    site.relayed.append(TunnelAddress(ip=hub.host.ip, port=relay.state.port))
+    relays = {hub.name: TunnelGateway(key_hash=relay.key_hash, addresses=tuple(site.relayed))}
+    await run_on(site.host, lambda: dialer.set_relays(gateway.addresses[0].port, relays))
+    return site
 
 
 async def echo(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -86,6 +110,13 @@ async def open_echo(site: Site, port: int = TCP.port) -> Connection:
     return reader, writer
 
 
+async def open_websocket(site: Site) -> Connection:
+    reader, writer = await site.connect(HTTP.port)
+    writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n")
+    assert (await asyncio.wait_for(reader.readuntil(b"hello\n"), WITHIN_S)).startswith(b"HTTP/1.1 101")
+    return reader, writer
+
+
 async def is_echoed(connection: Connection) -> bool:
     reader, writer = connection
     writer.write(b"ping\n")
@@ -126,18 +157,15 @@ def with_participants(app: App, *participants: Participant) -> App:
     return replace(app, tunnels=AppTunnels(id=app.tunnels.id, participants=participants))
 
 
-async def test_every_protocol_reaches_a_remote_endpoint(sites: Sites) -> None:
-    a, b = await sites.add("a"), await sites.add("b")
+async def test_every_protocol_reaches_a_remote_endpoint(pair: tuple[Site, Site]) -> None:
+    a, b = pair
     await b.serve(HTTP.port, http_server("b"))
     await b.serve(TCP.port, echo)
     await deploy("shop", [HTTP, TCP, UDP], [a, b], [b])
 
     assert await post(a) == "b"
 
-    reader, writer = await a.connect(HTTP.port)
-    writer.write(b"GET / HTTP/1.1\r\nhost: api\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n")
-    assert (await asyncio.wait_for(reader.readuntil(b"hello\n"), WITHIN_S)).startswith(b"HTTP/1.1 101")
-    assert await is_echoed((reader, writer))
+    assert await is_echoed(await open_websocket(a))
 
     reader, writer = await open_echo(a)
     writer.write(payload := os.urandom(5 << 20))
@@ -148,8 +176,11 @@ async def test_every_protocol_reaches_a_remote_endpoint(sites: Sites) -> None:
 
 
 @pytest.mark.parametrize("port", [TCP, HTTP], ids=["tcp", "http"])
-async def test_a_slow_client_receives_all_that_a_server_sent_before_closing(sites: Sites, port: ServedPort) -> None:
-    a, b = await sites.add("a"), await sites.add("b")
+@pytest.mark.slow
+async def test_a_slow_client_receives_all_that_a_server_sent_before_closing(
+    pair: tuple[Site, Site], port: ServedPort
+) -> None:
+    a, b = pair
     payload = os.urandom(20_000_000)
 
     async def send(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -170,8 +201,9 @@ async def test_a_slow_client_receives_all_that_a_server_sent_before_closing(site
 
 
 @pytest.mark.parametrize("port", [TCP, HTTP], ids=["tcp", "http"])
-async def test_a_server_that_has_finished_sending_still_receives(sites: Sites, port: ServedPort) -> None:
-    a, b = await sites.add("a"), await sites.add("b")
+@pytest.mark.slow
+async def test_a_server_that_has_finished_sending_still_receives(pair: tuple[Site, Site], port: ServedPort) -> None:
+    a, b = pair
     received = asyncio.get_running_loop().create_future()
 
     async def send_then_read(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -190,6 +222,7 @@ async def test_a_server_that_has_finished_sending_still_receives(sites: Sites, p
     assert await asyncio.wait_for(received, WITHIN_S) == b"\0thanks"
 
 
+@pytest.mark.slow
 async def test_requests_are_balanced_retried_and_drained_per_endpoint(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     release = asyncio.Event()
@@ -223,7 +256,8 @@ async def has_requests(site: Site, instance: str) -> bool:
     return (await site.admin.endpoint_loads())[instance].requests > 0
 
 
-@pytest.mark.parametrize("failure", ["killed", pytest.param("silent", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("failure", ["killed", "silent"])
+@pytest.mark.slow
 async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, failure: str) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     for site in (a, b):
@@ -240,13 +274,71 @@ async def test_a_dead_gateway_is_ejected_and_no_new_request_fails(sites: Sites, 
         assert await is_served_by(a, "a")
         return (await a.admin.endpoint_loads())["api-b"].ejected
 
+    async def is_unreachable() -> bool:
+        return await a.tunnels.list_reachable("shop") == set()
+
     await eventually(is_ejected, WITHIN_S)
+    await eventually(is_unreachable, WITHIN_S)
 
     b.host.accept_all_packets()
     await b.start_envoy()
     await eventually(lambda: is_served_by(a, "a", "b"), WITHIN_S)
+    assert await a.tunnels.list_reachable("shop") == {"b"}
 
 
+@pytest.mark.slow
+async def test_connections_to_a_silent_host_are_closed(sites: Sites) -> None:
+    a, b = await sites.add("a"), await sites.add("b")
+    await b.serve(HTTP.port, http_server("b"))
+    await b.serve(TCP.port, echo)
+    await deploy("shop", [HTTP, TCP], [a, b], [b])
+    connections = await open_websocket(a), await open_echo(a)
+
+    b.host.drop_packets_from(a.host)
+
+    assert [await is_echoed(connection) for connection in connections] == [False, False]
+
+
+async def test_a_plain_tcp_connection_reaches_only_the_endpoints_of_its_app(sites: Sites) -> None:
+    a, b, intruder = await sites.add("a"), await sites.add("b"), await sites.add("intruder")
+    accepted: list[object] = []
+
+    async def record(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        accepted.append(writer)
+        await echo(reader, writer)
+
+    own_port = ServedPort(component="db", port=5001, protocol="tcp")
+    await b.serve(TCP.port, record)
+    await b.serve(own_port.port, echo)
+    shop = await deploy("shop", [TCP], [a, b], [b])
+    blog = await deploy("blog", [own_port], [intruder, b], [b])
+    await intruder.apply(replace(blog, ports=[own_port, TCP]))
+    assert await is_echoed(await open_echo(intruder, own_port.port))
+    reader, _ = await intruder.connect(TCP.port)
+    with suppress(ConnectionError):
+        assert await asyncio.wait_for(reader.read(1), WITHIN_S) == b""
+
+    # The server name of a participant, which is visible on the network, with another key.
+    assert shop.tunnels
+    client, server = (each.gateway for each in shop.tunnels.participants)
+    service = Service(**dict(TCP), app="shop", provider_id="b", address="", subnet="")
+    name = server_name(shop.tunnels.id, client=client.key_hash, server=server.key_hash)
+
+    async def greet(site: Site) -> bytes:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.load_cert_chain(site.paths.directory / "tunnel.pem")
+        tls = {"ssl": context, "server_hostname": f"{endpoint_key(service, shop.endpoints[0])}.{name}"}
+        with suppress(OSError):
+            reader, _ = await site.connect(server.addresses[0].port, b.host.ip, **tls)
+            return await asyncio.wait_for(reader.readline(), WITHIN_S)
+        return b""
+
+    assert (await greet(intruder), await greet(a)) == (b"", b"hello\n")
+    assert len(accepted) == 1
+
+
+@pytest.mark.slow
 async def test_grpc_calls_and_health_checks_cross_a_tunnel(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
 
@@ -367,8 +459,9 @@ async def test_a_participant_that_is_cut_off_loses_its_open_connections(sites: S
     assert await post(a) == "b"
 
 
-async def test_connections_that_nobody_reads_do_not_block_others(sites: Sites) -> None:
-    a, b = await sites.add("a"), await sites.add("b")
+@pytest.mark.slow
+async def test_connections_that_nobody_reads_do_not_block_others(pair: tuple[Site, Site]) -> None:
+    a, b = pair
     blocked: list[asyncio.StreamWriter] = []
 
     async def flood(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -392,6 +485,7 @@ async def test_connections_that_nobody_reads_do_not_block_others(sites: Sites) -
         await asyncio.wait_for(reader.readexactly(2 << 20), WITHIN_S)
 
 
+@pytest.mark.slow
 async def test_traffic_continues_while_the_nodes_restart(sites: Sites) -> None:
     a, b = await sites.add("a"), await sites.add("b")
     await b.serve(TCP.port, echo)

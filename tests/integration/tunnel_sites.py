@@ -16,6 +16,8 @@ from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.gateway.envoy.xds.server import AdsServer
+from iarnet.gateway.tunnels.identity import KEY_FILE
+from iarnet.gateway.tunnels.relay_envoy import RelayEnvoy
 from iarnet.gateway.tunnels.sync import TunnelHost, TunnelSync
 from iarnet.models.traffic import Endpoint, ServedPort, Service
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress
@@ -73,6 +75,11 @@ class Site:
 
     async def wait_for_port(self, port: int) -> None:
         await eventually(lambda: f":{port} " in self.host.run("ss", "-ltn", "src", "127.0.0.1"), WITHIN_S)
+
+    def create_relay(self) -> RelayEnvoy:
+        directory = self.paths.directory / "relay"
+        self._stack.push_async_callback(local.stop_envoy, prepare_envoy_paths(directory))
+        return RelayEnvoy(directory, self.paths.directory / KEY_FILE)
 
     async def participant(self) -> Participant:
         return Participant(provider_id=self.name, node_id=self.name, gateway=await self.tunnels.describe())

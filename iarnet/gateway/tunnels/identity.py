@@ -19,6 +19,8 @@ from cryptography.hazmat.primitives.serialization import (
 
 from iarnet.errors import InvalidConfig
 
+KEY_FILE = "tunnel.pem"
+
 _NOT_BEFORE = datetime(2000, 1, 1, tzinfo=UTC)
 _NO_EXPIRY = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)  # RFC 5280, section 4.1.2.5
 
@@ -40,7 +42,7 @@ def load_identity(path: Path) -> TunnelIdentity:
     """
     try:
         if not path.exists():
-            _write_private(path, _generate_pem())
+            write_private_file(path, _generate_pem())
         pem = path.read_bytes()
         key, certificate = load_pem_private_key(pem, password=None), x509.load_pem_x509_certificate(pem)
         if not isinstance(key, ec.EllipticCurvePrivateKey) or key.public_key() != certificate.public_key():
@@ -54,8 +56,14 @@ def load_identity(path: Path) -> TunnelIdentity:
     return TunnelIdentity(
         _encode_key(key).decode(),
         certificate.public_bytes(Encoding.PEM).decode(),
-        sha256(key.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest(),
+        hash_certificate_key(certificate.public_bytes(Encoding.DER)),
     )
+
+
+def hash_certificate_key(der: bytes) -> str:
+    """Return the key hash of a certificate. Raises `ValueError` if it is malformed."""
+    key = x509.load_der_x509_certificate(der).public_key()
+    return sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
 
 
 def _generate_pem() -> bytes:
@@ -71,7 +79,8 @@ def _encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
-def _write_private(path: Path, data: bytes) -> None:
+def write_private_file(path: Path, data: bytes) -> None:
+    """Replace a file atomically with one that only this user can read."""
     new = path.with_name(f"{path.name}.new")
     with os.fdopen(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
         file.write(data)

@@ -1,6 +1,7 @@
 """Synchronization of a gateway's tunnel listener and key with the participants of its apps."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -11,14 +12,16 @@ import structlog
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError
 from iarnet.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS
 from iarnet.gateway.envoy.config.inbound_tunnels import build_tunnel_resources
+from iarnet.gateway.envoy.config.outbound_tunnels import gateway_cluster_name
 from iarnet.gateway.envoy.config.resources import LISTENER_TYPE, SECRET_TYPE, XdsResources
 from iarnet.gateway.envoy.config.tunnel_protocol import ALLOWED, DENIED, IDENTITY_SECRET, TUNNEL_APP, TunnelGrant
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.xds.server import AdsServer
-from iarnet.gateway.tunnels.identity import TunnelIdentity, load_identity
-from iarnet.gateway.tunnels.ports import list_candidate_ports, remember_port
+from iarnet.gateway.tunnels.identity import KEY_FILE, TunnelIdentity, load_identity
+from iarnet.gateway.tunnels.ports import list_candidate_ports
 from iarnet.models.tunnels import AppTunnels, TunnelAddress, TunnelGateway
 
+_PORT_FILE = "tunnel-port"
 _TIMEOUT_S = 10.0
 _RESTART_TIMEOUT_S = 30.0
 _RESTART_POLL_S = 0.05
@@ -36,6 +39,7 @@ class TunnelHost:
         list_addresses: Returns the addresses that lead to the listener, given the gateway's key hash and the port.
         restart_envoy: Replaces the running Envoy with one that has the current bootstrap configuration.
         is_revoked: Returns whether a node's membership was revoked.
+        on_close: Called when the listener closes.
         listen_ip: The address to listen on.
         port: The port to listen on, or 0 for the first free one.
     """
@@ -44,6 +48,7 @@ class TunnelHost:
     list_addresses: Callable[[str, int], Awaitable[Sequence[TunnelAddress]]]
     restart_envoy: Callable[[], Awaitable[None]]
     is_revoked: Callable[[str], bool] = lambda _: False
+    on_close: Callable[[], None] = lambda: None
     listen_ip: str = "0.0.0.0"
     port: int = 0
 
@@ -137,6 +142,20 @@ class TunnelSync:
         )
         return tunnels.model_copy(update={"participants": tuple(kept)})
 
+    async def list_reachable(self, app: str) -> set[str]:
+        """Return the providers whose gateways pass an app's health check of its tunnels.
+
+        Only gateways with an endpoint of the app are checked. Raises `GatewayUnavailable`.
+        """
+        tunnels = self._apps.get(app)
+        pattern = rf"^cluster\.{re.escape(app)}/@gateway/.*\.health_check\.healthy$"
+        passing = [line for line in (await self._admin.stats(pattern)).splitlines() if not line.endswith(": 0")]
+        return {
+            each.provider_id
+            for each in (tunnels.participants if tunnels else ())
+            if any(gateway_cluster_name(app, each.gateway.key_hash) in line for line in passing)
+        }
+
     def bind_error(self) -> str:
         """Return why the tunnel listener can't be opened, or "". Binding is retried until it succeeds."""
         rejected = self._ads.rejected_resources(TUNNEL_APP)
@@ -164,12 +183,15 @@ class TunnelSync:
                 log.debug("updating the tunnel listener failed; retrying", problem=error.message)
 
     async def _load(self) -> TunnelIdentity:
-        self._identity = await asyncio.to_thread(load_identity, self._host.directory / "tunnel.pem")
+        self._identity = await asyncio.to_thread(load_identity, self._host.directory / KEY_FILE)
         self._port = self._port or self._list_ports()[0]
         return self._identity
 
     def _list_ports(self) -> list[int]:
-        return list_candidate_ports(self._host.port, self._host.directory / "tunnel-port")
+        previous = 0
+        with suppress(OSError, ValueError):
+            previous = int((self._host.directory / _PORT_FILE).read_text())
+        return list_candidate_ports(self._host.port, previous)
 
     async def _ensure_extension(self) -> None:
         """Restart an Envoy that an earlier version started without internal listeners."""
@@ -202,7 +224,8 @@ class TunnelSync:
             self._port = port
             await self._apply(_TIMEOUT_S, keep_open=True)
             if not (problem := self.bind_error()):
-                remember_port(self._port, self._host.directory / "tunnel-port")
+                with suppress(OSError):  # controllers also learn of a port that has changed
+                    (self._host.directory / _PORT_FILE).write_text(str(port))
                 return
             if "cannot bind" not in problem:
                 break
@@ -245,3 +268,5 @@ class TunnelSync:
         if resources != self._desired:
             self._desired = resources
             self._ads.put(TUNNEL_APP, resources, skip_rejected=True)
+            if not resources:
+                self._host.on_close()

@@ -47,6 +47,7 @@ from iarnet.gateway.envoy.config.tunnel_protocol import (
     HTTP2_OPTIONS,
     IDENTITY_SECRET,
     LABEL_LENGTH,
+    PROBE_GRANT,
     READY_PATH,
     TLS_INSPECTOR,
     TLS_SOCKET,
@@ -106,8 +107,9 @@ def _build_listener(address: str, port: int, own_key_hash: str, grants: Iterable
         connection_balance_config=EXACT_CONNECTION_BALANCE,
         listener_filters=[TLS_INSPECTOR],
         listener_filters_timeout=_HANDSHAKE_TIMEOUT,
-        filter_chains=[chain for grant in sorted(grants) for chain in _build_chains(grant, own_key_hash)],
-        default_filter_chain={"name": "close"},  # Envoy requires a chain, and one without filters closes connections
+        filter_chains=[
+            chain for grant in (PROBE_GRANT, *sorted(grants)) for chain in _build_chains(grant, own_key_hash)
+        ],
     )
 
 

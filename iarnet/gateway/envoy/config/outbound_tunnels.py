@@ -21,7 +21,7 @@ from envoy.extensions.filters.udp.udp_proxy.v3.udp_proxy_pb2 import UdpProxyConf
 from envoy.extensions.transport_sockets.tls.v3.tls_pb2 import UpstreamTlsContext
 from envoy.extensions.upstreams.http.v3.http_protocol_options_pb2 import HttpProtocolOptions
 
-from iarnet.gateway.envoy.config.clusters import IMMEDIATE_HEALTH, NO_LIMITS, RemoteAddress
+from iarnet.gateway.envoy.config.clusters import IMMEDIATE_HEALTH, NO_LIMITS, TCP_KEEPALIVE, RemoteAddress
 from iarnet.gateway.envoy.config.listeners import (
     LARGEST_DATAGRAM,
     TCP_CONNECT_ATTEMPTS,
@@ -46,7 +46,6 @@ from iarnet.models.traffic import HTTP_PROTOCOLS, Endpoint, PortProtocol, Servic
 from iarnet.models.tunnels import TunnelGateway
 
 _CONNECT_TIMEOUT_S = 5
-_KEEPALIVE = {"keepalive_time": {"value": 2}, "keepalive_interval": {"value": 1}, "keepalive_probes": {"value": 5}}
 _UDP_PORTS = range(61_001, 65_536)  # above Linux's ephemeral ports
 # With `route_localnet`, which Docker may turn on, a container could send packets to a loopback address.
 _LOOPBACK_ONLY = build_interface_options("lo")
@@ -80,13 +79,18 @@ class Tunnel:
         return gateway_cluster_name(self.app, self.remote.key_hash, self.transport)
 
     @property
+    def connect_pool(self) -> str:
+        """The name of the cluster and of the listener that `build_connect_pool` returns."""
+        return f"{self.cluster}/connect"
+
+    @property
     def server_name(self) -> str:
         """The TLS server name that selects this gateway's grant on the remote one."""
         return server_name(self.app_id, client=self.own_key_hash, server=self.remote.key_hash)
 
 
 def gateway_cluster_name(app: str, key_hash: str, transport: str = "") -> str:
-    """Return the name of an app's cluster of a remote gateway, or without a transport the prefix of both."""
+    """Return the name of an app's cluster of a remote gateway, or without a transport the prefix of all."""
     return f"{app}/@gateway/{key_hash[:16]}/{transport}"
 
 
@@ -111,19 +115,38 @@ def build_gateway_cluster(tunnel: Tunnel) -> Any:
     request = {"path": READY_PATH, "host": "gateway", "codec_client_type": "HTTP2" if is_udp else "HTTP1"}
     return Cluster(
         name=tunnel.cluster,
-        metadata=_NO_STATS,
+        metadata=stats_inclusion_metadata([f"cluster.{tunnel.cluster}.health_check"]),
         type="STATIC",
         load_assignment={"cluster_name": tunnel.cluster, "endpoints": groups},
         connect_timeout=timedelta(seconds=_CONNECT_TIMEOUT_S),
         circuit_breakers=NO_LIMITS,
         health_checks=[{**_GATEWAY_CHECK, "http_health_check": request}],
         common_lb_config=IMMEDIATE_HEALTH,
-        # This closes only plain TCP connections. Keepalive probes end the others once they are idle.
         close_connections_on_host_health_failure=True,
-        upstream_connection_options={"tcp_keepalive": _KEEPALIVE},
+        upstream_connection_options={"tcp_keepalive": TCP_KEEPALIVE},
         transport_socket=build_envoy_extension_config(TLS_SOCKET, tls),
         typed_extension_protocol_options={options.DESCRIPTOR.full_name: pack_protobuf_any(options)},
     )
+
+
+@lru_cache(maxsize=1_000)
+def build_connect_pool(tunnel: Tunnel) -> tuple[Any, Any]:
+    """Build the cluster and the listener through which CONNECT requests reach the gateway's cluster as plain TCP.
+
+    Envoy closes only plain TCP connections when a host fails its health check. A request to a silent host
+    would otherwise hang until the kernel gives up, after 15 minutes.
+    """
+    name = tunnel.connect_pool
+    host = {"endpoint": {"address": {"envoy_internal_address": {"server_listener_name": name}}}}
+    cluster = Cluster(
+        name=name,
+        metadata=_NO_STATS,
+        type="STATIC",
+        load_assignment={"cluster_name": name, "endpoints": [{"lb_endpoints": [host]}]},
+        circuit_breakers=NO_LIMITS,
+    )
+    chain = {"filters": [_build_tcp_proxy(tunnel.cluster)]}
+    return cluster, Listener(name=name, metadata=_NO_STATS, internal_listener={}, filter_chains=[chain])
 
 
 def locate_remote_endpoint(service: Service, endpoint: Endpoint, own_key_hash: str) -> RemoteAddress:
@@ -152,14 +175,16 @@ def build_outbound_listener(address: RemoteAddress, key: str, protocol: PortProt
         build_filter_state("envoy.network.upstream_server_name", f"{key}.{tunnel.server_name}"),
         # The service already counts the connection as established, so only this listener can retry it.
         _build_tcp_proxy(
-            tunnel,
+            tunnel.cluster,
             max_connect_attempts={"value": TCP_CONNECT_ATTEMPTS},
             backoff_options={"base_interval": TCP_RETRY_INTERVAL, "max_interval": TCP_RETRY_INTERVAL},
         ),
     ]
     if protocol not in HTTP_PROTOCOLS:
         return Listener(**common, filter_chains=[{"filters": plain}])
-    connect = [_build_tcp_proxy(tunnel, tunneling_config={"hostname": "endpoint:1", "headers_to_add": headers})]
+    connect = [
+        _build_tcp_proxy(tunnel.connect_pool, tunneling_config={"hostname": "endpoint:1", "headers_to_add": headers})
+    ]
     # An HTTP port also passes on other traffic. Envoy names a protocol in the handshake only for HTTP requests.
     is_http = {"application_protocols": ["h2", "http/1.1", "http/1.0"]}
     return Listener(
@@ -172,8 +197,8 @@ def build_outbound_listener(address: RemoteAddress, key: str, protocol: PortProt
     )
 
 
-def _build_tcp_proxy(tunnel: Tunnel, **options: Any) -> dict[str, Any]:
-    proxy = TcpProxy(stat_prefix="tunnel", cluster=tunnel.cluster, idle_timeout=timedelta(0), **options)
+def _build_tcp_proxy(cluster: str, **options: Any) -> dict[str, Any]:
+    proxy = TcpProxy(stat_prefix="tunnel", cluster=cluster, idle_timeout=timedelta(0), **options)
     return build_envoy_extension_config("envoy.filters.network.tcp_proxy", proxy)
 
 

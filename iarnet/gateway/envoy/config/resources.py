@@ -19,6 +19,7 @@ from iarnet.gateway.envoy.config.inbound_tunnels import build_inbound_cluster
 from iarnet.gateway.envoy.config.listeners import build_listener, listener_addresses
 from iarnet.gateway.envoy.config.outbound_tunnels import (
     Tunnel,
+    build_connect_pool,
     build_gateway_cluster,
     build_outbound_listener,
     locate_remote_endpoint,
@@ -142,6 +143,9 @@ def _add_tunnel_resources(
             continue
         tunnel = Tunnel(service.app, tunnels.id, own_key_hash, gateways[endpoint.provider_id], service.transport)
         built[CLUSTER_TYPE][tunnel.cluster] = build_gateway_cluster(tunnel)
+        if service.protocol in HTTP_PROTOCOLS:
+            name = tunnel.connect_pool
+            built[CLUSTER_TYPE][name], built[LISTENER_TYPE][name] = build_connect_pool(tunnel)
         addresses.append(address := locate_remote_endpoint(service, endpoint, own_key_hash))
         key = endpoint_key(service, endpoint)
         built[LISTENER_TYPE][address.listener] = build_outbound_listener(address, key, service.protocol, tunnel)

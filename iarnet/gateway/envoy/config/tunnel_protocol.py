@@ -91,6 +91,10 @@ class TunnelGrant:
         return f"gateway.tunnels.{sha256(f'{self.key_hash}/{self.app}/{self.app_id}'.encode()).hexdigest()[:32]}"
 
 
+PROBE_GRANT = TunnelGrant(TUNNEL_APP, "", "0" * 64)
+"""A grant that no key matches. With its server name, anyone can see which key answers at an address."""
+
+
 def gateway_domain(key_hash: str) -> str:
     """Return the suffix of all server names of a gateway, by which a relay selects it."""
     return f"{key_hash[:LABEL_LENGTH]}.tunnel.iarnet"

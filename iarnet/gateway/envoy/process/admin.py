@@ -80,6 +80,10 @@ class EnvoyAdminClient:
         bootstraps = (config.get("bootstrap", {}) for config in response.json().get("configs", []))
         return [extension["name"] for each in bootstraps for extension in each.get("bootstrap_extensions", [])]
 
+    async def list_listeners(self) -> list[str]:
+        """Return the active listeners as `name::address:port`. Raises `GatewayUnavailable`."""
+        return (await self._request("GET", "/listeners", {})).text.splitlines()
+
     async def quit(self) -> None:
         """Make Envoy exit. Raises `GatewayUnavailable`."""
         await self._request("POST", "/quitquitquit", {})

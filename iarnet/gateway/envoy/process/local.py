@@ -11,6 +11,7 @@ import shutil
 from dataclasses import asdict, dataclass
 from importlib import metadata
 from pathlib import Path
+from typing import Any
 
 import psutil
 import structlog
@@ -48,7 +49,12 @@ class EnvoyProcess:
 
 
 async def start_envoy(
-    paths: EnvoyPaths, *, binary: str = "", concurrency: int = 0, access_log: float = 0
+    paths: EnvoyPaths,
+    *,
+    binary: str = "",
+    concurrency: int = 0,
+    access_log: float = 0,
+    bootstrap: dict[str, Any] | None = None,
 ) -> EnvoyProcess:
     """Adopt the Envoy that runs at these paths, or start a new one.
 
@@ -59,6 +65,7 @@ async def start_envoy(
         binary: Path of the Envoy binary; empty for the bundled one.
         concurrency: Number of worker threads; 0 means one per available core.
         access_log: Access log sample rate of a new process, from 0 to 1.
+        bootstrap: The configuration of a new process, if it is not a gateway.
 
     Raises:
         PrerequisiteMissing: The binary is missing, or Envoy exited during startup.
@@ -66,7 +73,7 @@ async def start_envoy(
     """
     if running := await find_envoy(paths):
         return running
-    _write_atomically(paths.bootstrap, json.dumps(build_envoy_bootstrap(paths, access_log), indent=1))
+    _write_atomically(paths.bootstrap, json.dumps(bootstrap or build_envoy_bootstrap(paths, access_log), indent=1))
     argv = [
         "env",
         GLIBC_TUNABLES_ENV,
@@ -125,7 +132,7 @@ async def supervise_envoy(
                 if not last_error:
                     log.warning("Envoy exited; restarting", log=_log_tail(paths))
                 envoy = await start_envoy(paths, binary=binary, concurrency=concurrency, access_log=access_log)
-            _truncate_log(paths.log)
+            truncate_log(paths.log)
             last_error = ""
         except (PrerequisiteMissing, GatewayUnavailable, OSError, psutil.Error) as error:
             if str(error) != last_error:
@@ -261,7 +268,7 @@ def _write_atomically(path: Path, text: str) -> None:
     new.replace(path)
 
 
-def _truncate_log(path: Path) -> None:
+def truncate_log(path: Path) -> None:
     """Truncate the log if it is too large. This is safe because Envoy appends to it."""
     if path.exists() and path.stat().st_size > _MAX_LOG_BYTES:
         os.truncate(path, 0)
