@@ -26,6 +26,7 @@ from bench import (
     rolling_update,
     route_updates,
     throughput,
+    tunnel_throughput,
     workflow_overhead,
 )
 from bench.load_generator import LoadGenerator, build_load_generator
@@ -38,6 +39,7 @@ Benchmark = Callable[[LoadGenerator, Path, Options], Awaitable[list[BenchmarkRes
 
 BENCHMARKS: dict[str, Benchmark] = {
     "throughput": throughput.run,
+    "tunnel_throughput": tunnel_throughput.run,
     "route_updates": route_updates.run,
     "gateway_failures": gateway_failures.run,
     "idle_connections": idle_connections.run,
