@@ -2,6 +2,7 @@
 
 import asyncio
 import re
+import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ _TIMEOUT_S = 10.0
 _RESTART_TIMEOUT_S = 30.0
 _RESTART_POLL_S = 0.05
 _CHECK_INTERVAL_S = 1.0
+_UNUSED_TIMEOUT_S = 60.0
 
 log = structlog.get_logger()
 
@@ -57,7 +59,7 @@ class TunnelSync:
     """Keeps one gateway's tunnel listener in sync with the participants of its apps.
 
     Nothing is created or opened before the first `describe` or the first app with tunnels. The listener closes when
-    the last such app is gone.
+    the last such app is gone, or a minute after a `describe` that no app followed.
     """
 
     def __init__(self, provider_id: str, ads: AdsServer, admin: EnvoyAdminClient, host: TunnelHost) -> None:
@@ -72,6 +74,7 @@ class TunnelSync:
         self._open_grants: set[TunnelGrant] = set()
         self._allowed_grants: set[TunnelGrant] = set()
         self._has_extension = False
+        self._described_at = 0.0
         self._lock = asyncio.Lock()
 
     def preload_app(self, app: str, tunnels: AppTunnels | None) -> None:
@@ -102,7 +105,7 @@ class TunnelSync:
             key_hash = (await self._load()).key_hash
             await self._ensure_extension()
             await self._open_free_port()
-            port = self._port
+            port, self._described_at = self._port, time.monotonic()
         return TunnelGateway(key_hash=key_hash, addresses=tuple(await self._host.list_addresses(key_hash, port)))
 
     async def apply_app(self, app: str, tunnels: AppTunnels | None, within_s: float = _TIMEOUT_S) -> None:
@@ -175,6 +178,8 @@ class TunnelSync:
                     outdated |= {grant.app for grant in self._open_grants - grants}
                     if grants != self._open_grants or grants != self._allowed_grants:
                         await self._apply(_TIMEOUT_S, keep_open=True)
+                    if self._desired and not self._apps and time.monotonic() > self._described_at + _UNUSED_TIMEOUT_S:
+                        await self._apply(_TIMEOUT_S, keep_open=False)
                 for app in sorted(outdated):
                     with suppress(GatewayRefused):  # already logged, and a retry would be rejected again
                         await rebuild_app(app)
