@@ -84,6 +84,7 @@ from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
+from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 from workers.wiring.sharing import NodeSharing
 
@@ -121,6 +122,7 @@ class NodeAdapters:
     gateways: NodeGateways
     remote_gateways: RemoteGateways
     mesh: GatewayMesh
+    relays: NodeRelays
     issuers: CertificateIssuers
     monitors: ProviderMonitorRegistry
     sharing: NodeSharing
@@ -192,6 +194,10 @@ async def _start_grpc_services(
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
     adapters.mesh.node_id = service.membership.node_id
+    adapters.mesh.is_revoked = service.membership.is_revoked
+    adapters.relays.network = service
+    stack.push_async_callback(adapters.relays.aclose)
+    await stack.enter_async_context(run_in_background(adapters.relays.run(), "relays"))
     service.on_membership_change = adapters.peer_providers.refresh
     following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
     await stack.enter_async_context(run_in_background(following, "providers of peers"))
@@ -339,6 +345,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     )
     stack.push_async_callback(providers.aclose)
     mesh = GatewayMesh(store, node_mode.get_local_provider_id(settings), serves_domains=settings.gateway.enabled)
+    relays = mesh.relays = NodeRelays(settings, peer_calls, peer_methods)
     remote_gateways = RemoteGateways(settings, store, secrets, mesh)
     stack.push_async_callback(remote_gateways.aclose)
     monitors = ProviderMonitorRegistry(
@@ -383,6 +390,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         node_gateways,
         remote_gateways,
         mesh,
+        relays,
         issuers,
         monitors,
         sharing,

@@ -302,6 +302,18 @@ class GatewaySettings(Value):
         default=80, ge=1, le=65535, description="HTTP port for domains, opened when the first domain is added"
     )
     https_port: int = Field(default=443, ge=1, le=65535, description="HTTPS port for domains that have a certificate")
+    tunnel_port: int = Field(
+        default=0,
+        ge=0,
+        le=65535,
+        description="TCP port for tunnels from other gateways; 0 takes a free one from 7443",
+    )
+    relay_port: int = Field(
+        default=0,
+        ge=0,
+        le=65535,
+        description="TCP port for relaying to members behind NAT; 0 takes a free one up to 7474",
+    )
     access_log: float = Field(
         default=0.01,
         ge=0,

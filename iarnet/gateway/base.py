@@ -6,7 +6,7 @@ from typing import Protocol
 from iarnet.errors import GatewayRefused
 from iarnet.models.instance import Instance
 from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
-from iarnet.models.tunnels import TunnelGateway
+from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 
 
 class Gateway(Protocol):
@@ -93,6 +93,18 @@ class Gateways(Protocol):
 
     def get(self, provider_id: str) -> Gateway:
         """Return a provider's gateway, or a no-op gateway if its instances are reached directly."""
+        ...
+
+
+class GatewayRelays(Protocol):
+    """The members through which the local gateway is reached when it can't be dialed."""
+
+    async def list_addresses(self, gateway: TunnelGateway) -> list[TunnelAddress]:
+        """Find relays if the gateway's own addresses don't suffice, and return their addresses."""
+        ...
+
+    def release(self) -> None:
+        """Give up the relays, because the gateway's tunnel listener has closed."""
         ...
 
 

@@ -9,7 +9,7 @@ from weakref import WeakValueDictionary
 import structlog
 
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFound
-from iarnet.gateway.base import Gateway
+from iarnet.gateway.base import Gateway, GatewayRelays
 from iarnet.gateway.endpoint_waits import EndpointWaiter
 from iarnet.models.app_traffic import AppMesh, imported_name
 from iarnet.models.provider import ProviderState
@@ -35,11 +35,15 @@ class GatewayMesh:
     Attributes:
         list_gateways: Returns the gateways that this node controls, by provider ID.
         node_id: This node's ID; empty until the network has started.
+        is_revoked: Returns whether a node's membership was revoked.
+        relays: The local gateway's relays.
     """
 
     def __init__(self, store: Store, local_id: str, *, serves_domains: bool = True) -> None:
         self.list_gateways: Callable[[], Mapping[str, Gateway]] = dict
         self.node_id = ""
+        self.is_revoked: Callable[[str], bool] = lambda _: False
+        self.relays: GatewayRelays | None = None
         self._store = store
         self._local_id = local_id
         self._serves_domains = serves_domains

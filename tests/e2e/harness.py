@@ -157,7 +157,8 @@ class NodeProcess:
         """Stop the node and its servers, whatever state they are in."""
         if self.process and self.process.poll() is None:
             self.down()
-        for record in (self.data / "temporal" / "temporal.json", self.data / "gateway" / "process.json"):
+        for name in ("temporal/temporal.json", "gateway/process.json", "relay/process.json"):
+            record = self.data / name
             if record.exists():
                 server = json.loads(record.read_text())
                 with suppress(psutil.NoSuchProcess):

@@ -14,9 +14,11 @@ from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.gateway.mesh import GatewayMesh
+from iarnet.gateway.tunnels.sync import TunnelSync
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
 from workers.process.node_mode import get_local_provider_id
+from workers.wiring.tunnels import create_tunnel_host
 
 
 async def start_local_gateway(
@@ -34,6 +36,8 @@ async def start_local_gateway(
     admin, ads, traffic = EnvoyAdminClient(paths.admin), AdsServer(), store.traffic
     address = settings.docker.publish_address
     ports = IngressConfig(address, settings.gateway.http_port, settings.gateway.https_port, paths.access_log)
+    # The supervisor starts the Envoy that has quit again.
+    tunnels = TunnelSync(provider_id, ads, admin, create_tunnel_host(settings, paths.directory, admin.quit, mesh))
     gateway = EnvoyGateway(
         traffic,
         provider_id,
@@ -43,6 +47,7 @@ async def start_local_gateway(
         health_log=paths.health_log,
         access_log=paths.access_log,
         publish_address=address,
+        tunnels=tunnels,
         mesh=mesh,
     )
     options: dict[str, Any] = {
@@ -59,6 +64,7 @@ async def start_local_gateway(
         local.supervise_envoy(paths, envoy, **options),
         access_log.run_log_rotation(paths.access_log, admin),
         gateway.run_traffic_sampler(),
+        tunnels.run(gateway.rebuild_app),
     ):
         stack.callback(asyncio.create_task(service).cancel)
     return gateway

@@ -16,9 +16,11 @@ from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
 from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, RemoteEnvoy
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.gateway.mesh import GatewayMesh
+from iarnet.gateway.tunnels.sync import TunnelSync
 from iarnet.providers.docker.gateway_container import GatewayContainer
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store, TrafficRepository
+from workers.wiring.tunnels import create_tunnel_host
 
 _REMOVE_TIMEOUT_S = 10.0
 
@@ -31,6 +33,7 @@ async def start_remote_gateway(
     provider_id: str,
     container: GatewayContainer,
     mesh: GatewayMesh | None = None,
+    host: str = "",
 ) -> EnvoyGateway:
     """Start the gateway container, or adopt the running one, and return its gateway.
 
@@ -51,6 +54,9 @@ async def start_remote_gateway(
     admin, ads, address = EnvoyAdminClient(paths.admin), AdsServer(), settings.docker.publish_address
     await access_log.set_access_log_sample_rate(admin, sample_rate)
     ports = IngressConfig(address, settings.gateway.http_port, settings.gateway.https_port, REMOTE_ACCESS_LOG)
+    # The xDS tunnel creates the removed container again, with the current command.
+    surroundings = create_tunnel_host(settings, paths.directory, container.remove, mesh, host)
+    tunnels = TunnelSync(provider_id, ads, admin, surroundings)
     gateway = EnvoyGateway(
         store.traffic,
         provider_id,
@@ -60,11 +66,12 @@ async def start_remote_gateway(
         health_log=None,
         access_log=REMOTE_ACCESS_LOG,
         publish_address=address,
+        tunnels=tunnels,
         mesh=mesh,
     )
     await gateway.start(paths.ads)
     stack.push_async_callback(gateway.aclose)
-    for service in (envoy.run_xds_tunnel(), gateway.run_traffic_sampler()):
+    for service in (envoy.run_xds_tunnel(), gateway.run_traffic_sampler(), tunnels.run(gateway.rebuild_app)):
         stack.callback(asyncio.create_task(service).cancel)
     return gateway
 

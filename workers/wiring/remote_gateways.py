@@ -69,7 +69,7 @@ class RemoteGateways:
         if container.retired and not await self._is_still_serving(id, container):
             return
         stack = AsyncExitStack()
-        lazy = LazyGateway(partial(self._start, stack, id, container), partial(self._is_used, id))
+        lazy = LazyGateway(partial(self._start, stack, id, container, provider.info.host), partial(self._is_used, id))
         preparing = asyncio.create_task(_prepare_image(provider, container, images))
         self._remotes[id] = _RemoteGateway(lazy, stack, container, preparing)
         await lazy.start_if_needed()
@@ -109,15 +109,17 @@ class RemoteGateways:
         except IarnetError:
             return True
 
-    async def _start(self, stack: AsyncExitStack, provider_id: str, container: GatewayContainer) -> Gateway:
+    async def _start(
+        self, stack: AsyncExitStack, provider_id: str, container: GatewayContainer, host: str
+    ) -> Gateway:
         start_envoy = await asyncio.to_thread(_import_remote_envoy)
         return await start_envoy(
-            stack, self._settings, self._store, self._secrets, provider_id, container, self._mesh
+            stack, self._settings, self._store, self._secrets, provider_id, container, self._mesh, host
         )
 
 
 def _import_remote_envoy() -> Callable[
-    [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer, GatewayMesh | None], Awaitable[Gateway]
+    [AsyncExitStack, Settings, Store, SecretStore, str, GatewayContainer, GatewayMesh | None, str], Awaitable[Gateway]
 ]:
     from workers.wiring.remote_envoy import start_remote_gateway
 

@@ -20,6 +20,7 @@ from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.stored import StoredGateway
 from iarnet.gateway.traffic_config_state import AppTrafficConfig
+from iarnet.gateway.tunnels.sync import TunnelSync
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic
 from iarnet.models.tunnels import TunnelGateway
 from iarnet.store.base import TrafficRepository
@@ -31,7 +32,7 @@ class EnvoyGateway(StoredGateway):
     """A `Gateway` that controls the Envoy of one provider.
 
     `publish_address` is the host address on which host ports are opened. `health_log` and `access_log` are the files
-    to which Envoy writes health check events and requests.
+    to which Envoy writes health check events and requests. Without `tunnels`, it reaches no other provider.
     """
 
     def __init__(
@@ -45,9 +46,11 @@ class EnvoyGateway(StoredGateway):
         health_log: Path | None,
         access_log: Path | None = None,
         publish_address: str = "0.0.0.0",
+        tunnels: TunnelSync | None = None,
         mesh: GatewayMesh | None = None,
     ) -> None:
         super().__init__(store, provider_id, mesh)
+        self._tunnels = tunnels
         self._ads = ads
         self._admin = admin
         self._domains = domains
@@ -67,11 +70,15 @@ class EnvoyGateway(StoredGateway):
         for app, config in (await self._read_all()).items():
             self._state.mark_applied(app, config)
             self._services[app] = config.services
+            if self._tunnels:
+                self._tunnels.preload_app(app, config.tunnels)
             try:
                 self._domains.preload_app(app, self._app_resources(config), has_domains=config.has_domains)
             except GatewayRefused as error:
                 log.warning("stored gateway configuration rejected", app=app, problem=error.message)
             await asyncio.sleep(0)  # yield to the event loop: a thousand apps take half a second
+        if self._tunnels:
+            await self._tunnels.start()
         await self._domains.start()
         await self._ads.start(socket)
 
@@ -81,12 +88,29 @@ class EnvoyGateway(StoredGateway):
         await self._admin.aclose()
 
     async def describe_tunnel(self) -> TunnelGateway:
-        """Raise `GatewayRefused`."""
-        raise no_tunnels_error(self._provider_id)
+        """Open the tunnel listener, and return how other gateways reach and recognize this one."""
+        if self._tunnels is None:
+            raise no_tunnels_error(self._provider_id)
+        return await self._tunnels.describe()
+
+    async def rebuild_app(self, app: str) -> None:
+        """Apply an app's configuration again, even if it is unchanged in the store."""
+        async with self._lock(app):
+            await self._apply(app)
 
     async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
-        """Return the endpoint loads from Envoy's admin API, sorted by instance."""
-        return [load for _, load in sorted((await self._admin.endpoint_loads(app, component)).items())]
+        """Return the endpoint loads from Envoy's admin API, sorted by instance.
+
+        An endpoint on another provider is unhealthy while the tunnel to that provider does not work.
+        """
+        loads = await self._admin.endpoint_loads(app, component)
+        configs = {app: self._state.get_applied(app)} if app else dict(self._state.applied)
+        for name, config in configs.items():
+            if self._tunnels and (imported := [e for e in config.imported if e.instance in loads]):
+                reachable = await self._tunnels.list_reachable(name)
+                for instance in (e.instance for e in imported if e.provider_id not in reachable):
+                    loads[instance] = loads[instance].model_copy(update={"healthy": False})
+        return [load for _, load in sorted(loads.items())]
 
     async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
         """Return the circuit breaker states from Envoy's stats. Envoy is not queried if no service has limits."""
@@ -153,11 +177,15 @@ class EnvoyGateway(StoredGateway):
         self, app: str, config: AppTrafficConfig, before: AppTrafficConfig, within_s: float
     ) -> GatewayRefused | None:
         resources = self._app_resources(config)
+        if self._tunnels and config.tunnels:
+            await self._tunnels.apply_app(app, config.tunnels, within_s)
         # Routes whose only backend is about to drain are updated first, so that no request fails.
         if config.routes and (staged := _before_drain(config, before)).resolve_routes() != config.resolve_routes():
             rerouted = self._app_resources(staged, routing_endpoints=config.all_endpoints)
             await self._domains.apply_app(app, rerouted, has_domains=config.has_domains, within_s=within_s)
         rejection = await self._domains.apply_app(app, resources, has_domains=config.has_domains, within_s=within_s)
+        if self._tunnels and not config.tunnels:  # last, because the app's old resources refer to the tunnel key
+            await self._tunnels.apply_app(app, None, within_s)
         self._services[app] = config.services
         if not config.services:
             del self._services[app]
@@ -209,6 +237,7 @@ class EnvoyGateway(StoredGateway):
             has_domains=config.has_domains,
             health_log=self._health_log,
             access_log=self._access_log,
+            tunnels=self._tunnels.exclude_revoked(config.tunnels) if self._tunnels else None,
         )
 
 

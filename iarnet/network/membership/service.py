@@ -141,6 +141,10 @@ class Membership:
         """Peer addresses that an admin node named when this node joined or last renewed."""
         return self._files.enrollment.seed_addresses if self._member else ()
 
+    def is_revoked(self, node_id: str) -> bool:
+        """Return whether this node knows that a node's membership was revoked."""
+        return self.credentials is not None and self.credentials.is_revoked(node_id)
+
     def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
         """Return whether a member may receive this node's secrets. `name` must be the one in its certificate."""
         return not self._files.state.policy_changes.resolve_lists(self._settings).trust.isdisjoint((node_id, name))
