@@ -17,6 +17,7 @@ from iarnet.errors import IarnetError, InsufficientCapacity, InvalidComponent, S
 from iarnet.models.activity_io import FinishChangeInput, OperationInput, RestartInput
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.plan import Operation, Plan
+from iarnet.models.provider import ProviderStatus
 from iarnet.models.traffic import Service
 from iarnet.models.workflow_io import ChangeRequest
 from iarnet.planning.port_handover import filter_in_dependency_order
@@ -48,7 +49,13 @@ class Cluster(PlanningHarness):
             self.set_info(
                 id, capabilities=provider.info.capabilities.model_copy(update={"gateway": True, "tunnels": True})
             )
-        shared: Any = (store, self.registry, UnavailableImageBuilder(), NoopGateways(), lambda *_: nullcontext())
+        shared: tuple[Any, Any, Any, Any, Any] = (
+            store,
+            self.registry,
+            UnavailableImageBuilder(),
+            NoopGateways(),
+            lambda *_: nullcontext(),
+        )
         self._instances = InstanceActivities(*shared)
         self.recovery = RecoveryActivities(*shared, self._instances.removal_locks, self.secrets, clock)
 
@@ -67,13 +74,13 @@ class Cluster(PlanningHarness):
         await self.import_and_analyze(application(self._directory / "repository", *components))
 
     async def lose(self, id: str) -> Plan:
-        await self.set_provider_status(**{id: "unreachable"})
+        await self._set_status(id, "unreachable")
         self.providers[id].disconnect()
         return await self.change(cause="migrate", avoid_providers=(id,))
 
     async def restore(self, id: str) -> Plan:
         self.providers[id].reconnect()
-        await self.set_provider_status(**{id: "active"})
+        await self._set_status(id, "active")
         return await self.change(cause="heal", revision=(await self.store.apps.get("shop")).revision)
 
     async def change(self, **fields: Any) -> Plan:
@@ -104,6 +111,9 @@ class Cluster(PlanningHarness):
 
     async def view(self) -> AppView:
         return build_app_view(await load_app_records(self.store, await self.store.apps.get("shop"), {}))
+
+    async def _set_status(self, id: str, status: ProviderStatus) -> None:
+        await self.set_provider_status(**{id: status})
 
     async def _execute(self, op: Operation, epoch: int) -> None:
         op_input = OperationInput(app="shop", deployment_id="", epoch=epoch, operation=op)

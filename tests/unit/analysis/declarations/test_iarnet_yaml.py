@@ -17,6 +17,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
     Volume,
 )
@@ -61,6 +62,8 @@ def read(text: str) -> DeclarationResult:
         ("components:\n  web: {image: x, limits: {requests: many}}\n", "must be an integer", 2, ""),
         ("components:\n  web: {image: x, ejection: {percent: 51}}\n", "percent: Input should be less", 2, ""),
         ("components:\n  web: {image: x, ejection: {for: never}}\n", "never", 2, ""),
+        ("components:\n  web: {image: x, singleton: maybe}\n", "singleton must be true or false", 2, ""),
+        ("components:\n  web: {image: x, placement: {regoin: eu}}\n", "regoin", 2, "region"),
         ("components:\n  web: {image: x, health: {service: a/b}}\n", "service: String should match", 2, ""),
         ("components:\n  web: {image: x, health: {type: command}}\n", "needs `command`", 2, ""),
     ],
@@ -132,3 +135,13 @@ def test_published_schema_has_the_same_keys() -> None:
     assert set(health["type"]["enum"]) == set(iarnet_yaml.HEALTH_TYPES)
     assert set(component["properties"]["limits"]["properties"]) == set(iarnet_yaml.LIMIT_KEYS)
     assert set(component["properties"]["ejection"]["properties"]) == set(iarnet_yaml.EJECTION_KEYS)
+    assert set(component["properties"]["placement"]["properties"]) == set(iarnet_yaml.PLACEMENT_KEYS)
+
+
+def test_placement_and_singleton() -> None:
+    placement = "{provider: a, region: [eu, us], labels: {ssd: true}, spread: true}"
+    [web] = read(f"components:\n  web: {{image: x, singleton: true, placement: {placement}}}\n").components
+    assert web.facts["singleton"] is True
+    assert web.facts["placement"] == PlacementConstraints(
+        providers=("a",), regions=("eu", "us"), labels={"ssd": "true"}, spread=True
+    )

@@ -13,6 +13,7 @@ from iarnet.models.component import (
     EnvVar,
     HealthCheck,
     OutlierDetection,
+    PlacementConstraints,
     Port,
 )
 from iarnet.models.container import ContainerFile
@@ -68,6 +69,8 @@ def test_validates_values_without_an_analysis() -> None:
         ("api.env.1A", "x", "not a valid environment variable name", "letters"),
         ("api.health.type", "ping", "http", ""),
         ("api.health.interval", "soon", "duration", "30s"),
+        ("api.placement.labels", "ssd", "not a list of labels", ""),
+        ("api.placement.spread", "yes", "neither true nor false", ""),
         ("api.health.service", "a b", "match pattern", ""),
         ("api.limits.request", "1", "field 'limits.request'", "'limits.requests'"),
         ("api.limits.requests", "0", "greater than or equal to 1", ""),
@@ -137,6 +140,11 @@ def test_env_values_and_secrets() -> None:
         EnvVar(name="TOKEN", value="{secret}", secret="shop/api/token"),
     )
     assert all(item.value != "1" for item in analysis.evidence)
+
+
+def test_placement_fields() -> None:
+    api = with_overrides("api", placement__provider="a, b", placement__region="any", placement__labels="k=v,x=y=z")
+    assert api.placement == PlacementConstraints(providers=("a", "b"), labels={"k": "v", "x": "y=z"})
 
 
 def test_limit_and_ejection_fields() -> None:
