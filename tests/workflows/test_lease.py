@@ -1,9 +1,11 @@
 """Scopes and the `Lease` workflow, with a real Docker engine, store and Temporal server."""
 
 import asyncio
+from contextlib import closing
 from datetime import timedelta
 from pathlib import Path
 
+import docker
 import pytest
 from temporalio.client import Client
 
@@ -12,6 +14,7 @@ from iarnet.errors import (
     ImageUnavailable,
     InsufficientCapacity,
     InvalidInput,
+    InvalidUrl,
     NotFound,
     ProviderRefused,
     SpecMismatch,
@@ -25,6 +28,7 @@ from iarnet.models.sharing import PeerLease
 from iarnet.models.variables import format_secret_reference
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.sharing.scoped_provider import MemberScope
+from tests.contract.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, clock, open_owner, until
 
 pytestmark = pytest.mark.docker
@@ -81,6 +85,22 @@ async def test_borrower_sees_and_changes_only_its_own_objects(client: Client, tm
             await ann.provider.remove(spec.name, 4)
 
 
+@pytest.mark.slow
+async def test_borrower_receives_only_its_own_events(client: Client, tmp_path: Path) -> None:
+    async with open_owner(client, tmp_path) as node, node.run():
+        ann, bob = await node.get_scope("ann"), await node.get_scope("bob")
+        first = asyncio.ensure_future(anext(bob.provider.events(ann.owner)))
+        anns, bobs = await ann.deploy(build_spec("a"), {}), await bob.deploy(build_spec("b"), {})
+
+        async def has_event() -> bool:
+            await ann.provider.restart(anns.name)
+            await bob.provider.restart(bobs.name)
+            return first.done()
+
+        await until(has_event)
+        assert first.result().instance.id == bobs.id
+
+
 async def test_refuses_what_the_policy_does_not_allow(client: Client, tmp_path: Path) -> None:
     async with open_owner(client, tmp_path) as node, node.run():
         scope = await node.get_scope()
@@ -95,8 +115,17 @@ async def test_refuses_what_the_policy_does_not_allow(client: Client, tmp_path: 
             await scope.provider.probe("web", HealthCheck(type="http", path="@example.invalid/"))
         with pytest.raises(InsufficientCapacity, match="on gpu per peer"):
             await scope.deploy(build_spec(resources=Resources(memory_bytes=32 * MIB, gpu_millis=1000)), {})
-        with pytest.raises(ImageUnavailable):
-            await scope.deploy(build_spec(image="busybox@sha256:" + "0" * 64), {})
+        with pytest.raises(InvalidUrl, match="private network or on this machine"):
+            await scope.provider.ensure_image("localhost:1/private")
+        with closing(docker.APIClient(engine_url(), version="auto")) as engine:
+            engine.tag(IMAGE, private := f"private-{node.name}")
+            try:
+                with pytest.raises(ImageUnavailable, match="not available to this member"):
+                    await scope.provider.ensure_image(private)
+                with pytest.raises(ImageUnavailable, match="not available to this member"):
+                    await scope.deploy(build_spec(image=private), {})
+            finally:
+                engine.remove_image(private)
         await node.secrets.put("credentials/git", "the owner's")
         with pytest.raises(NotFound, match="own secrets cannot be used"):
             await scope.deploy(build_spec(env=(EnvVar(name="TOKEN", secret="credentials/git"),)), {})
