@@ -34,7 +34,7 @@ LeaseHook = Callable[[PeerLease], Awaitable[None]]
 
 _MAX_RENEWAL_INTERVAL_S = 60.0
 _RESTART_GRACE_S = 300.0
-_BUSY_RETRY = timedelta(seconds=1)
+_IDLE_WAIT_S = 30.0
 _EVICTION_WAIT_S = 25.0
 _VOLUME_LISTING_TIMEOUT_S = 5.0
 
@@ -70,6 +70,7 @@ class LeaseService:
         self._started_at = clock()
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._operations: Counter[str] = Counter()
+        self._operation_ended = asyncio.Event()
         self._watched: set[str] = set()
         self._contacts: dict[Scope, datetime] = {}
         self._stored_contacts: dict[Scope, datetime] = {}
@@ -108,6 +109,7 @@ class LeaseService:
             yield lease
         finally:
             self._operations -= Counter([id])
+            self._operation_ended.set()
 
     async def activate(self, lease_id: str, epoch: int) -> None:
         """Record that an instance of a lease exists."""
@@ -142,12 +144,13 @@ class LeaseService:
         Raises:
             IarnetError: The provider or the store is unavailable.
         """
+        await self._wait_until_idle(lease_id)
         async with self._lock(lease_id):
             lease = await self._store.peer_leases.find(lease_id)
             if lease is None:
                 return None
             if self._operations[lease_id]:
-                return self._clock() + _BUSY_RETRY
+                return self._clock()
             if await self._is_provider_removed(lease):
                 for hook in self.cleanup_hooks:
                     await hook(lease)
@@ -243,6 +246,14 @@ class LeaseService:
             await self._store.peer_leases.save(lease)
         await self._add_event(lease, "granted", "was granted a lease")
         return lease
+
+    async def _wait_until_idle(self, lease_id: str) -> None:
+        """Wait a while for a lease's operations to end. Retrying in the workflow would lengthen its history."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_IDLE_WAIT_S):
+                while self._operations[lease_id]:
+                    self._operation_ended.clear()
+                    await self._operation_ended.wait()
 
     async def _settle(self, lease: PeerLease, partition: Partition) -> PeerLease:
         """Make the ledger agree with the provider, which it may not after a crash or a removal by hand."""

@@ -187,7 +187,8 @@ async def test_renewals_add_nothing_to_the_history(client: Client, tmp_path: Pat
         handle = node.client.get_workflow_handle(lease.workflow_id)
 
         async def is_sleeping() -> bool:
-            return (await handle.fetch_history()).events[-1].HasField("timer_started_event_attributes")
+            timer = (await handle.fetch_history()).events[-1].timer_started_event_attributes
+            return timer.start_to_fire_timeout.ToTimedelta() > timedelta(hours=23)
 
         await until(is_sleeping)
         length = (await handle.describe()).history_length
