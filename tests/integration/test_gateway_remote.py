@@ -10,26 +10,45 @@ from pathlib import Path
 import docker
 import pytest
 
+from iarnet.config.network import NetworkSettings
+from iarnet.config.settings import Settings
 from iarnet.errors import ImageUnavailable, SpecMismatch
+from iarnet.gateway.envoy.config.bootstrap import build_envoy_bootstrap
 from iarnet.gateway.envoy.domains import IngressDomainSync
 from iarnet.gateway.envoy.gateway import EnvoyGateway
-from iarnet.gateway.envoy.process import local
+from iarnet.gateway.envoy.process import local, remote
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
 from iarnet.gateway.envoy.process.local import EnvoyProcess
-from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
+from iarnet.gateway.envoy.process.paths import EnvoyPaths, prepare_envoy_paths
 from iarnet.gateway.envoy.process.remote import REMOTE_ACCESS_LOG, REMOTE_SOCKET_DIR, RemoteEnvoy
+from iarnet.models.app_traffic import AppMesh
 from iarnet.models.component import HealthCheck
 from iarnet.models.provider import ProviderRegistration
+from iarnet.models.traffic import Service
+from iarnet.models.tunnels import AppTunnels, Participant
+from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.providers.docker.exec_stream import ExecStream
 from iarnet.providers.docker.factory import DockerOptions
 from iarnet.providers.docker.gateway_container import GatewayContainer, GatewayImage
 from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.contract.docker_engine import engine_url, sweeping_client
 from tests.contract.provider_harness import PlainSecrets
-from tests.integration.gateway_harness import ContinuousLoad, GatewayHarness, eventually, http_get
+from tests.integration.gateway_harness import (
+    GIT,
+    ContinuousLoad,
+    GatewayHarness,
+    Replica,
+    eventually,
+    free_port,
+    http_get,
+    instance,
+)
 from tests.integration.remote_engine import CertificateAuthority, mutual_tls, relay, ssh_host
 from tests.stores import new_store
+from workers.wiring.local_envoy import start_local_gateway
+from workers.wiring.remote_envoy import start_remote_gateway
 from workers.wiring.remote_gateways import DEFAULT_GATEWAY_IMAGE
 
 pytestmark = [pytest.mark.slow, pytest.mark.docker]
@@ -268,3 +287,48 @@ async def test_tunnel_relays_large_data_in_both_directions(container: GatewayCon
     server.close()
     with pytest.raises(ConnectionError, match="refused"):
         await container.connect(f"127.0.0.1:{port}")
+
+
+async def test_outdated_container_is_replaced_and_reached_through_a_tunnel(
+    container: GatewayContainer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def build_old_bootstrap(paths: EnvoyPaths, access_log: float) -> dict[str, object]:
+        return build_envoy_bootstrap(paths, access_log) | {"bootstrap_extensions": []}
+
+    settings = Settings(data_dir=tmp_path, network=NetworkSettings(advertise_addr="127.0.0.1"))
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), bytes(32))
+    replica = Replica("iarnet-shop-api-r1-0", "127.0.0.2", free_port())
+    async with AsyncExitStack() as stack:
+        store = await new_store(tmp_path / "iarnet.db", lambda: datetime.now(UTC))
+        stack.push_async_callback(store.aclose)
+        stack.push_async_callback(local.stop_envoy, prepare_envoy_paths(tmp_path / "gateway"))
+        stack.push_async_callback(replica.stop)
+        await replica.start()
+        await store.apps.create("shop", GIT)
+        for id, address in ((LOCAL_PROVIDER_ID, "127.0.0.1"), ("far", "127.0.0.3")):
+            location = {"app": "shop", "provider_id": id, "address": address, "subnet": "127.0.0.0/8"}
+            await store.traffic.set_services("shop", id, [Service(component="api", port=replica.port, **location)])
+        with monkeypatch.context() as patch:
+            patch.setattr(remote, "build_envoy_bootstrap", build_old_bootstrap)
+            async with AsyncExitStack() as earlier_node:
+                await start_remote_gateway(
+                    earlier_node, settings, store, secrets, "far", container, None, "127.0.0.1"
+                )
+        near = await start_local_gateway(stack, settings, store, secrets)
+        far = await start_remote_gateway(stack, settings, store, secrets, "far", container, None, "127.0.0.1")
+
+        participants = [
+            Participant(provider_id=id, gateway=await gateway.describe_tunnel())
+            for id, gateway in ((LOCAL_PROVIDER_ID, near), ("far", far))
+        ]
+        await store.traffic.set_mesh(
+            "shop", AppMesh(tunnels=AppTunnels(id="/shop", participants=tuple(participants)))
+        )
+        await far.admit_endpoint(instance(replica, provider_id="far"))
+        await near.refresh("shop")
+
+        async def is_healthy() -> bool:
+            return [load.healthy for load in await near.endpoint_loads("shop", "api")] == [True]
+
+        await eventually(is_healthy)
+        assert await http_get(f"http://127.0.0.1:{replica.port}/") == replica.name
