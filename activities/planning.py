@@ -10,7 +10,7 @@ from temporalio import activity
 from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.networking import NetworkingRequest, NetworkPlan, NetworkPlanner
+from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
 from activities.prepare.placement import PlacementResult, RevisionPlacer
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from activities.prepare.host_ports import HostPortAllocator
-from activities.prepare.networking import NetworkingRequest, NetworkPlanner
+from activities.prepare.network_plan import NetworkingRequest, NetworkPlanner
 from activities.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import ProviderRefused
 from iarnet.models.app import Revision
