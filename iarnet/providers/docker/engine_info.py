@@ -64,7 +64,7 @@ async def check_engine_health(
 def _detected_fields(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
     machine = info["Architecture"]
     capabilities = ProviderCapabilities(
-        gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, lowest_port=lowest_port
+        gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, tunnels=gateway, lowest_port=lowest_port
     )
     return {"architecture": _ARCHITECTURES.get(machine, machine), "capabilities": capabilities}
 

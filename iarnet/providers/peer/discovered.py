@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
 
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
-from iarnet.models.provider import ProviderCapabilities, ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, ProviderLimits
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 
@@ -59,11 +59,6 @@ def describe_peer_providers(
     return states
 
 
-def restrict_capabilities(capabilities: ProviderCapabilities) -> ProviderCapabilities:
-    """Return those of a peer's capabilities that this node can use."""
-    return capabilities.model_copy(update={"tunnels": False})
-
-
 def _derive_id(peer: Peer, provider: AdvertisedProvider, taken: Collection[str], *, is_ambiguous: bool) -> str:
     name = re.sub(r"[^a-z0-9]+", "-", peer.info.name.lower()).strip("-") or "peer"
     plain = name if provider.id == LOCAL_PROVIDER_ID else f"{name}-{provider.id}"
@@ -92,7 +87,7 @@ def _describe_provider(
         trusted_with_secrets=is_trusted,
         architecture=_clean_text(provider.architecture),
         labels={_clean_text(key): _clean_text(value) for key, value in provider.labels.items()},
-        capabilities=restrict_capabilities(provider.capabilities),
+        capabilities=provider.capabilities,
     )
 
 

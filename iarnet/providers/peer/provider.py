@@ -21,7 +21,6 @@ from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.peer import methods
 from iarnet.providers.peer.codec import decode_reply, invalid_reply_error
 from iarnet.providers.peer.connection import PeerConnection
-from iarnet.providers.peer.discovered import restrict_capabilities
 from iarnet.providers.peer.exec import PeerExecSession
 from iarnet.providers.peer.images import send_image
 from iarnet.providers.peer.methods import Arguments, Feed, InstanceArguments, NoArguments, Result
@@ -198,7 +197,7 @@ class PeerProvider:
         except IarnetError as error:
             return ProviderHealth(reachable=False, problem=error.message, hint=error.hint or "See `iarnet peers ls`.")
         if report.health.reachable:
-            found = {"architecture": report.architecture, "capabilities": restrict_capabilities(report.capabilities)}
+            found = {"architecture": report.architecture, "capabilities": report.capabilities}
             self.info = self.info.model_copy(update=found)
         return report.health.model_copy(update={"latency_s": time.monotonic() - started})
 
