@@ -76,7 +76,7 @@ class GatewayMesh:
         await self._refresh(app, _list_reachable(await self._get_mesh(app)) - {provider_id})
 
     async def admit_endpoint(self, endpoint: Endpoint) -> None:
-        """Pass a new endpoint to the other gateways, and wait until it passes their health checks.
+        """Pass a new endpoint to the other gateways, and wait until their tunnels to it work.
 
         Until then, its predecessor must not be drained.
 
@@ -273,7 +273,7 @@ class GatewayMesh:
         return {id: gateway for (id, gateway), ok in zip(gateways.items(), confirmed, strict=True) if ok}
 
     async def _wait_until_healthy(self, endpoint: Endpoint, provider_id: str, gateway: Gateway) -> None:
-        if not await self._is_checked(endpoint, provider_id):
+        if not await self._is_imported(endpoint, provider_id):
             return
         waiter = EndpointWaiter(gateway.endpoint_loads, outlasts_outage=False)
         try:
@@ -281,13 +281,13 @@ class GatewayMesh:
         except GatewayUnavailable:
             return
         except TimeoutError:
-            if await self._is_checked(endpoint, provider_id):
+            if await self._is_imported(endpoint, provider_id):
                 raise await self._unreachable_error(endpoint, provider_id) from None
 
-    async def _is_checked(self, endpoint: Endpoint, provider_id: str) -> bool:
-        """Return whether a provider's gateway has the endpoint as an active one, and checks its health."""
+    async def _is_imported(self, endpoint: Endpoint, provider_id: str) -> bool:
+        """Return whether a provider's gateway has the endpoint as an active one."""
         traffic = await self._store.traffic.get_app_traffic(endpoint.app, provider_id)
-        return any(s.component == endpoint.component and s.health for s in traffic.services) and any(
+        return any(s.component == endpoint.component for s in traffic.services) and any(
             (e.instance, e.state) == (imported_name(endpoint), "active") for e in traffic.imported
         )
 

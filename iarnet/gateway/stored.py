@@ -69,8 +69,9 @@ class StoredGateway(ABC):
             known = before.pop(instance.name, None)
             endpoint = _build_endpoint(instance, known)
             await self._store.put_endpoint(endpoint)
-            # Reuse the record: with many components, reading it is most of the cost.
-            await self._apply(instance.app, config.with_endpoint(endpoint))
+            # Reuse the record: with many components, reading it is most of the cost. Imports depend on the endpoint.
+            config = await self._read(instance.app) if config.tunnels else config.with_endpoint(endpoint)
+            await self._apply(instance.app, config)
             await self._open_undeclared_ports(config, endpoint, instance.undeclared_ports)
         if not all([await self._wait_until_healthy(endpoint, service) for service in services if service.health]):
             return
@@ -92,7 +93,8 @@ class StoredGateway(ABC):
             if endpoint is None or endpoint.state != "active":
                 return
             await self._store.set_endpoint_state(instance, "suspended", self._provider_id)
-            await self._apply(app, config.with_endpoint(endpoint.model_copy(update={"state": "suspended"})))
+            suspended = config.with_endpoint(endpoint.model_copy(update={"state": "suspended"}))
+            await self._apply(app, None if config.tunnels else suspended)
         await self._refresh_others(app)
 
     async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:

@@ -71,7 +71,9 @@ def test_update_and_migration_across_nodes_fail_no_request(pair: Pair, tmp_path:
     with send_requests(controller, controller.address("shop", "web")) as outcomes:
         controller.ok("deploy", "shop", "--set", "api.env.VERSION=two")
         until(lambda: outcomes["two"] > 5, "the update on the peer answers")
-        controller.ok("deploy", "shop", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=local-docker")
+        controller.ok(
+            "deploy", "shop", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=local-docker"
+        )
         assert owner.list_containers("shop") == []
         controller.ok(
             "deploy", "shop", "--set", "api.env.VERSION=four", "--set", f"api.placement.provider={owner.name}"

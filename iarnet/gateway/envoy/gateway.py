@@ -59,7 +59,7 @@ class EnvoyGateway(StoredGateway):
         self._access_log = access_log
         self._sampler = TrafficSampler(admin, self._list_services)
         self._publish_address = publish_address
-        self._services: dict[str, Sequence[Service]] = {}
+        self._delivered: dict[str, AppTrafficConfig] = {}  # unlike the applied ones, kept during an update
 
     async def start(self, socket: Path) -> None:
         """Load the stored configuration, then start the xDS server on `socket`.
@@ -69,7 +69,7 @@ class EnvoyGateway(StoredGateway):
         self._version = await self._store.get_version()
         for app, config in (await self._read_all()).items():
             self._state.mark_applied(app, config)
-            self._services[app] = config.services
+            self._delivered[app] = config
             if self._tunnels:
                 self._tunnels.preload_app(app, config.tunnels)
             try:
@@ -104,7 +104,7 @@ class EnvoyGateway(StoredGateway):
         An endpoint on another provider is unhealthy while the tunnel to that provider does not work.
         """
         loads = await self._admin.endpoint_loads(app, component)
-        configs = {app: self._state.get_applied(app)} if app else dict(self._state.applied)
+        configs = {name: config for name, config in self._delivered.items() if app in ("", name)}
         for name, config in configs.items():
             if self._tunnels and (imported := [e for e in config.imported if e.instance in loads]):
                 reachable = await self._tunnels.list_reachable(name)
@@ -186,9 +186,9 @@ class EnvoyGateway(StoredGateway):
         rejection = await self._domains.apply_app(app, resources, has_domains=config.has_domains, within_s=within_s)
         if self._tunnels and not config.tunnels:  # last, because the app's old resources refer to the tunnel key
             await self._tunnels.apply_app(app, None, within_s)
-        self._services[app] = config.services
+        self._delivered[app] = config
         if not config.services:
-            del self._services[app]
+            del self._delivered[app]
         return rejection
 
     def _validate(self, config: AppTrafficConfig) -> None:
@@ -204,7 +204,7 @@ class EnvoyGateway(StoredGateway):
         self._health_events.mark_healthy(HealthCheckTarget(service.name, endpoint.address))
 
     async def _list_services(self) -> list[Service]:
-        return [service for services in self._services.values() for service in services]
+        return [service for config in self._delivered.values() for service in config.services]
 
     def _app_resources(
         self, config: AppTrafficConfig, routing_endpoints: Sequence[Endpoint] | None = None

@@ -1,0 +1,183 @@
+"""The owner's gateway as borrowers use it: a real engine, Envoy and `Lease` workflow, but no network between them."""
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from dataclasses import dataclass
+from ipaddress import ip_network
+from pathlib import Path
+from typing import Any
+
+import pytest
+from temporalio.client import Client
+
+from iarnet.errors import GatewayRefused, InvalidInput, PayloadTooLarge, StaleEpoch
+from iarnet.gateway.peer import PeerGateway
+from iarnet.models.app_traffic import AppTraffic
+from iarnet.models.component import HealthCheck
+from iarnet.models.instance import Instance
+from iarnet.models.network import Member
+from iarnet.models.peer_traffic import CONFIGURE_GATEWAY, QUERY_GATEWAY, ConfigureRequest, QueryRequest, QueryResponse
+from iarnet.models.traffic import Service
+from iarnet.network.base import PeerMethods
+from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.sharing.traffic import BorrowedGateways
+from iarnet.store.sql import SqlStore
+from tests.integration.gateway_harness import GIT, eventually_closed, free_port, http_get
+from tests.stores import new_store
+from tests.workflows.owner_node import OwnerNode, build_spec, clock, open_owner, until
+from workers.wiring.gateways import open_node_gateways
+
+pytestmark = [pytest.mark.docker, pytest.mark.slow]
+
+SERVE = 'echo "$0" > /tmp/index.html; exec httpd -f -p 8080 -h /tmp'
+
+
+@dataclass
+class Borrower:
+    """A controller whose app `shop` has one instance, which responds with the borrower's name."""
+
+    member: Member
+    store: SqlStore
+    methods: PeerMethods
+    service: Service
+    instance: Instance
+
+    @property
+    def url(self) -> str:
+        return f"http://127.0.0.1:{self.service.host_port}"
+
+    async def call(self, method: str, payload: bytes, timeout_s: float = 0) -> bytes:
+        return await self.methods.calls[method].handler(self.member, LOCAL_PROVIDER_ID, payload)
+
+    def create_gateway(self) -> PeerGateway:
+        return PeerGateway(self.store, "owner", self.call)
+
+    async def configure(self, traffic: AppTraffic, *, epoch: int = 1, version: int = 1000) -> None:
+        request = ConfigureRequest(app="shop", provider_id="owner", epoch=epoch, version=version, traffic=traffic)
+        await self.call(CONFIGURE_GATEWAY, request.model_dump_json().encode())
+
+    async def is_served(self) -> bool:
+        return await http_get(self.url) == f"{self.member.name}\n"
+
+
+@dataclass
+class Lender:
+    node: OwnerNode
+    ann: Borrower
+    bob: Borrower
+
+
+@pytest.fixture
+async def lender(client: Client, tmp_path: Path) -> AsyncIterator[Lender]:
+    async with AsyncExitStack() as stack:
+        node = await stack.enter_async_context(open_owner(client, tmp_path))
+        docker = node.settings.docker.model_copy(update={"publish_ports": "30600-32700"})
+        node.settings = node.settings.model_copy(update={"docker": docker})
+        await stack.enter_async_context(node.run())
+        node.provider.info = node.provider.info.model_copy(
+            update={"capabilities": node.provider.info.capabilities.model_copy(update={"gateway": True})}
+        )
+        gateways = await stack.enter_async_context(open_node_gateways(node.settings, node.store, node.secrets))
+        methods = PeerMethods()
+        service = BorrowedGateways(node.sharing.scopes, node.store.traffic, gateways)
+        service.register(methods)
+
+        async def remove_traffic() -> None:
+            for lease in await node.store.peer_leases.list():
+                await service.remove(lease)
+
+        stack.push_async_callback(remove_traffic)
+        borrowers = []
+        for name in ("ann", "bob"):
+            store = await new_store(tmp_path / f"{name}.db", clock)
+            stack.push_async_callback(store.aclose)
+            await store.apps.create("shop", GIT)
+            borrowers.append(await _borrow(node, name, store, methods))
+        yield Lender(node, *borrowers)
+
+
+async def _borrow(node: OwnerNode, name: str, store: SqlStore, methods: PeerMethods) -> Borrower:
+    scope = await node.get_scope(name)
+    network = await scope.provider.ensure_network("shop")
+    instance = await scope.deploy(build_spec(command=("sh", "-c", SERVE, name), epoch=0), {})
+    location = {"address": network.addresses[0], "subnet": network.subnet, "bridge": network.bridge}
+    service = Service(app="shop", component="web", provider_id="owner", port=8080, host_port=free_port(), **location)
+    member = Member(id=scope.scope.origin_id, name=name, expires_at=clock())
+    borrower = Borrower(member, store, methods, service, instance.model_copy(update={"provider_id": "owner"}))
+    gateway = borrower.create_gateway()
+    await gateway.serve("shop", "owner", [service])
+    await gateway.admit_endpoint(borrower.instance)
+    await until(borrower.is_served)
+    return borrower
+
+
+async def test_borrowers_with_the_same_names_stay_apart(lender: Lender) -> None:
+    ann, bob = lender.ann, lender.bob
+    gateway = ann.create_gateway()  # as after a restart, it does not know the owner's version
+    before = (await gateway.traffic_stats("shop"))[0].requests["2xx"]
+    assert [await bob.is_served() for _ in range(5)] == [True] * 5
+    assert [(each.app, each.requests["2xx"]) for each in await gateway.traffic_stats()] == [("shop", before)]
+    answer = await ann.call(QUERY_GATEWAY, QueryRequest(kind="loads", apps=("shop",)).model_dump_json().encode())
+    assert [load.instance for load in QueryResponse.model_validate_json(answer).loads] == [ann.instance.name]
+
+    await gateway.drain_endpoint(ann.instance.name, 5)
+    assert (await http_get(ann.url), await bob.is_served()) == ("503", True)
+
+    # A borrower that skips closing its listeners must not keep them on a subnet that others may get.
+    provider = (await lender.node.get_scope("ann")).provider
+    await provider.remove(ann.instance.name, 0)
+    await provider.release("shop", 0)
+    await eventually_closed(ann.service.host_port or 0)
+
+    (lease,) = await lender.node.store.peer_leases.list(bob.member.id)
+    await lender.node.leases.evict(lease.id, "test")
+    await eventually_closed(bob.service.host_port or 0)
+    await bob.create_gateway().refresh()
+    assert not await lender.node.store.traffic.is_gateway_used(LOCAL_PROVIDER_ID)
+    assert await lender.node.store.ledger.list_ports(LOCAL_PROVIDER_ID) == {}
+
+
+async def test_hostile_configurations_are_refused_and_change_nothing(lender: Lender) -> None:
+    ann, bob = lender.ann, lender.bob
+    good = await ann.store.traffic.get_app_traffic("shop", "owner")
+    subnet = ip_network(ann.service.subnet)
+
+    def change_service(**values: Any) -> AppTraffic:
+        return good.model_copy(update={"services": (ann.service.model_copy(update=values),)})
+
+    def change_endpoint(**values: Any) -> AppTraffic:
+        return good.model_copy(update={"endpoints": (good.endpoints[0].model_copy(update=values),)})
+
+    foreign = (bob.instance.address, subnet[1], subnet[-2], "127.0.0.1", "169.254.169.254", "localhost")
+    many = tuple(ann.service.model_copy(update={"port": port}) for port in range(1, 600))
+    refusals = [
+        *((change_endpoint(address=str(address)), "not an instance address") for address in foreign),
+        (change_endpoint(revision=None), "external endpoints"),
+        (change_endpoint(instance="a/../b"), "instance names"),
+        (change_service(address=bob.service.address, subnet=bob.service.subnet), "not a service address"),
+        (change_service(address="0.0.0.0"), "not a service address"),
+        (change_service(host_port=22), "only the ports"),
+        (change_service(host_port=bob.service.host_port), "is in use"),
+        (change_service(host_ip=bob.service.address), "application networks"),
+        (change_service(health=HealthCheck(interval_s=1e-6)), "health check"),
+        (change_service(health=HealthCheck(type="http", path="")), "Envoy rejected shop/web"),
+        (good.model_copy(update={"services": many}), "more than 512 ports"),
+    ]
+    for version, (traffic, reason) in enumerate(refusals, start=100):
+        with pytest.raises(GatewayRefused, match=reason):
+            await ann.configure(traffic, version=version)
+    with pytest.raises(PayloadTooLarge):
+        await ann.call(CONFIGURE_GATEWAY, b" " * 2**21)
+    with pytest.raises(InvalidInput):
+        await ann.call(CONFIGURE_GATEWAY, b'{"app": "../shop"}')
+    assert (await ann.is_served(), await bob.is_served()) == (True, True)
+
+    # An "imported" endpoint is never dialed, whichever provider it names.
+    imported = good.endpoints[0].model_copy(update={"instance": "spy", "address": bob.instance.address})
+    await ann.configure(good.model_copy(update={"imported": (imported,)}), epoch=2)
+    assert [await ann.is_served() for _ in range(10)] == [True] * 10
+
+    with pytest.raises(StaleEpoch):
+        await ann.configure(AppTraffic(), epoch=1, version=5000)
+    await ann.configure(AppTraffic(), epoch=2, version=999)
+    assert await ann.is_served(), "a configuration that arrives late is ignored"
