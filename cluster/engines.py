@@ -31,6 +31,7 @@ class Engine:
     def __init__(self, host: Host, directory: Path) -> None:
         self.host = host
         self.directory = directory
+        self.options: list[str] = []
         self.url = f"unix://{directory / 'docker.sock'}"
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -45,7 +46,7 @@ class Engine:
         argv = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation=slave"]
         argv += [sys.executable, "-IS", str(_PACKAGE / "engine_init.py")]
         argv += ["dockerd", f"--config-file={settings}", f"--data-root={self.directory / 'data'}"]
-        argv += [f"--host={self.url}", "--storage-driver=overlay2"]
+        argv += [f"--host={self.url}", "--storage-driver=overlay2", *self.options]
         argv += ["--exec-opt=native.cgroupdriver=cgroupfs", f"--cgroup-parent=/{self.directory.name}"]
         with self.host.enter(), (self.directory / "dockerd.log").open("ab") as log:
             self._process = subprocess.Popen(

@@ -1,4 +1,4 @@
-"""Traffic of an application whose components run on the engines of two nodes."""
+"""Traffic of an application whose components run on two engines: a peer's, or a remote Docker host."""
 
 import threading
 from collections import Counter
@@ -9,15 +9,23 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.contract.docker_engine import IMAGE
+from cluster.engines import create_engine, ensure_template
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE
+from tests.contract.docker_engine import IMAGE, engine_url
 from tests.e2e.busybox import application, server
-from tests.e2e.cluster import ClusterNode, create_cluster, start_network
+from tests.e2e.cluster import ClusterNode, create_cluster, start_network, start_nodes
 from tests.e2e.harness import until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 
 API = "sh -c 'mkdir -p /tmp/p && echo $VERSION > /tmp/p/index.html && exec httpd -f -p 8080 -h /tmp/p'"
-PROXY = "sh -c 'echo P:/:http://api:8080/ > /tmp/conf && exec httpd -f -p 8080 -c /tmp/conf'"
+PROXY = (
+    "sh -c 'mkdir -p /tmp/p/cgi-bin && cd /tmp/p/cgi-bin && "
+    'printf "#!/bin/sh\\necho\\nexec wget -qO- http://api:8080/ 2>&1" > index.cgi && '
+    "chmod +x index.cgi && exec httpd -f -p 8080 -h /tmp/p'"
+)
+"""Responds with what `api` responds, or with the error."""
+
 HTTP_PORT = "8088"
 
 Pair = tuple[ClusterNode, ClusterNode]
@@ -54,6 +62,7 @@ def send_requests(node: ClusterNode, url: str) -> Iterator[Counter[str]]:
     thread.start()
     try:
         until(lambda: outcomes.total() > 0, "the first request has ended")
+        assert all(map(str.isalpha, outcomes.copy())), outcomes
         yield outcomes
     finally:
         stop.set()
@@ -115,3 +124,29 @@ def test_component_on_a_peer_has_its_real_address_and_a_domain(pair: Pair, tmp_p
 
     until(lambda: get_by_domain(controller) == "afar\n", "the controller's gateway serves the domain")
     controller.ok("delete", "site", "--yes")
+
+
+def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_other(tmp_path: Path) -> None:
+    with create_cluster(tmp_path) as cluster:
+        node, host = cluster.add_node_with_engine(), cluster.internet.add_host()
+        with create_engine(host, ensure_template(engine_url(), (IMAGE, DEFAULT_BASE_IMAGE))) as engine:
+            engine.options = [f"--host=tcp://{host.ip}:2375", "--tls=false"]
+            engine.start()
+            start_nodes(node)
+            engine.wait_until_up()
+            node.ok("providers", "add", "box", f"tcp://{host.ip}:2375", "--config-value", "insecure=true")
+            api = server("api", API, publish="false", env="{VERSION: one}", placement="{provider: local-docker}")
+            web = server("web", PROXY, needs="[api]", placement="{provider: box}")
+            printed = node.ok("deploy", application(tmp_path / "shop", api, web).url, "--name", "shop").out
+            url = node.address("shop", "web")
+            assert (httpx.URL(url).host, url in printed) == (host.ip, True)
+            assert node.list_containers("shop") == ["iarnet-shop-api-r1-0"]
+
+            with send_requests(node, url) as outcomes:
+                node.ok("deploy", "shop", "--set", "api.env.VERSION=two")
+                until(lambda: outcomes["two"] > 5, "the update answers")
+                node.ok("deploy", "shop", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=box")
+                until(lambda: outcomes["three"] > 5, "the remote host answers")
+            assert outcomes.keys() == {"one", "two", "three"}
+            assert node.list_containers("shop") == []
+            node.ok("delete", "shop", "--yes")
