@@ -74,6 +74,7 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
     controller, app = pair.controller, f"afar-{pair.controller.name}"
     assert pair.get_state()["is_advertised"]
     assert any(line.split()[:2] == [pair.lender.name, "peer"] for line in controller.ok("providers").out.splitlines())
+    assert "is a peer's provider" in controller.cli("providers", "rm", pair.lender.name, "--yes").err
 
     source = application(repositories / "afar", server(), worker("greeter", GREETER, needs="[web]"))
     controller.ok("deploy", source.url, "--name", app)
@@ -99,6 +100,8 @@ def test_application_runs_on_a_peer(pair: Pair, repositories: Path) -> None:
     until(lambda: controller.cli("delete", app, "--yes").code == 0, "it is deleted after the healing")
     assert list_engine_objects(pair.docker_url, app) == []
     until(lambda: pair.get_state()["is_advertised"], "the provider loses its monitor")
+    describe = ("workflow", "describe", "--workflow-id", f"provider.{pair.lender.name}", "--output", "json")
+    until(lambda: "STATUS_COMPLETED" in controller.temporal(*describe).out, "the provider's watch has ended")
 
 
 def test_secrets_go_only_to_a_trusted_peer(pair: Pair, repositories: Path) -> None:

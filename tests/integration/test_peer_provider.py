@@ -11,7 +11,8 @@ from iarnet.errors import ProviderError, ProviderRefused, ProviderUnavailable, W
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.container import ContainerFile
 from iarnet.models.instance import InstanceSpec, LogQuery
-from iarnet.network.base import PeerMethod
+from iarnet.models.network import Member
+from iarnet.network.base import PeerMethod, PeerStream
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.peer.codec import MAX_ARGUMENT_BYTES
 from iarnet.providers.peer.methods import CALLS, ENSURE_IMAGE, EXECUTE, FEEDS
@@ -113,6 +114,18 @@ async def test_refuses_invalid_replies(pair: PeerPair) -> None:
     forge_reply(pair, "deploy", {"result": INSTANCE})
     with pytest.raises(ProviderRefused, match="does not match its spec"):
         await provider.deploy(create_spec())
+
+
+async def test_refuses_an_endless_log(pair: PeerPair) -> None:
+    provider, _ = lend(pair)
+
+    async def flood(member: Member, provider_id: str, payload: bytes, stream: PeerStream) -> None:
+        for _ in range(1000):
+            await stream.send(b'{"result": {"instance": "other", "text": "spam"}}')
+
+    pair.lender.methods.streams["provider.logs"] = PeerMethod(flood, needs_remote_access=True)
+    with pytest.raises(ProviderRefused, match="more log lines"):
+        _ = [line async for line in provider.logs(NAME, LogQuery(tail=10))]
 
 
 async def test_peer_speaks_only_for_its_own_provider(pair: PeerPair) -> None:

@@ -108,9 +108,9 @@ class GuardedStream:
         async with self._connection.guard():
             await self._stream.send(data)
 
-    async def receive(self) -> bytes | None:
+    async def receive(self, timeout_s: float | None = None) -> bytes | None:
         """Return the next message, or None after the last one."""
-        async with self._connection.guard():
+        async with self._connection.guard(timeout_s):
             return await self._stream.receive()
 
     async def receive_reply(self, kind: Any) -> Any:

@@ -15,7 +15,7 @@ from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, 
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.models.traffic import AppNetwork
-from iarnet.network.base import PeerCalls
+from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
 from iarnet.providers.peer import methods
@@ -28,6 +28,7 @@ from iarnet.providers.peer.secrets import list_secret_names, read_secrets
 
 # Instances become part of workflow payloads.
 _MAX_INSTANCE_BYTES = 64 * 1024
+_MAX_LINE_CHARS = 128 * 1024
 _INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
 
 
@@ -160,10 +161,15 @@ class PeerProvider:
         return session
 
     async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
-        """Stream the instance's log lines."""
-        async with aclosing(self._follow(methods.LOGS, methods.LogArguments(name=name, query=query))) as lines:
+        """Stream the instance's log lines. Without `follow`, callers collect them, so the stream must end."""
+        arguments, count = methods.LogArguments(name=name, query=query), 0
+        async with aclosing(self._follow(methods.LOGS, arguments, None if query.follow else CALL_TIMEOUT_S)) as lines:
             async for line in lines:
-                yield line.model_copy(update={"instance": name})
+                count += 1
+                # A platform may count lines differently, so `tail` is not exact.
+                if not query.follow and count > 2 * query.tail + 100:
+                    raise invalid_reply_error(self.info.id, "it has more log lines than were requested")
+                yield line.model_copy(update={"instance": name, "text": line.text[:_MAX_LINE_CHARS]})
 
     async def usage(self, owner: str) -> list[UsageSample]:
         """Return the usage of this node's instances on the peer."""
@@ -204,9 +210,11 @@ class PeerProvider:
     async def aclose(self) -> None:
         """Do nothing: the connections belong to the network."""
 
-    async def _follow(self, feed: Feed[Arguments, Result], arguments: Arguments) -> AsyncGenerator[Result, None]:
+    async def _follow(
+        self, feed: Feed[Arguments, Result], arguments: Arguments, timeout_s: float | None = None
+    ) -> AsyncGenerator[Result, None]:
         async with self.connection.open_stream(feed.name, arguments) as stream:
-            while (reply := await stream.receive()) is not None:
+            while (reply := await stream.receive(timeout_s)) is not None:
                 yield decode_reply(feed.result, reply, self.info.id, verbatim=feed.result is LogLine)
 
     def _name_image(self, image: str) -> methods.ImageArguments:
