@@ -280,3 +280,20 @@ def test_merged_batches_fit_into_a_signal() -> None:
     published = merge_event_batches([batch(n, f"i{n}") for n in range(1000)])
     assert [event.instance.name for each in published for event in each.events] == [f"i{n}" for n in range(1000)]
     assert max(len(each.model_dump_json()) for each in published) < 200_000
+
+
+async def test_ignores_a_peers_events_about_unrecorded_instances(store: SqlStore) -> None:
+    provider = MemoryProvider("one")
+    provider.info = provider.info.model_copy(update={"node_id": "peer"})
+    provider_monitor = create_monitor(store, provider)
+    running = asyncio.create_task(provider_monitor.run())
+    batches = provider_monitor.follow(0)
+    assert (await anext(batches)).status == "active"
+    invented, recorded = (spec(name=name, owner="here", ports=()) for name in ("invented", "recorded"))
+    await store.apps.create(recorded.app, GitSource(url="https://example.org/shop.git"))
+    await store.instances.record_intent(recorded, "one")
+    for each in (invented, recorded):
+        await provider.deploy(each)
+        provider.exit_instance(each.name)
+    assert [event.instance.name for event in (await anext(batches)).events] == ["recorded"]
+    running.cancel()
