@@ -293,7 +293,7 @@ class ReconcileActivities:
                 await self._store.ledger.release(leases)
             case "endpoint":
                 await self._gateways.get(provider_id).drain_endpoint(finding.name, 0.0)
-                await self._store.traffic.delete_endpoint(finding.name)
+                await self._store.traffic.delete_endpoint(finding.name, provider_id)
             case "volume":
                 await self._store.volumes.delete(finding.app, provider_id, [finding.name])
             case "lease":

@@ -53,16 +53,16 @@ class GatewayMesh:
         self._observed: object = None
         self._problems: dict[str, str] = {}
 
-    async def connect(self, app: str, provider_id: str) -> None:
+    async def connect(self, app: str, provider_id: str, *, strict: bool) -> None:
         """Update an app's participants after its services on a provider have changed.
 
         Raises:
-            GatewayError: A new participant can't open its tunnel listener, or one rejects the configuration.
+            GatewayError: With `strict`, a new participant can't open its tunnel listener, or one rejects the change.
         """
-        before, after = await self._update(app, require_all=True)
+        before, after = await self._update(app, require_all=strict)
         if after is None and before is None:
             return
-        await self._refresh(app, (_list_reachable(before) | _list_reachable(after)) - {provider_id}, strict=True)
+        await self._refresh(app, (_list_reachable(before) | _list_reachable(after)) - {provider_id}, strict=strict)
         if gateway := self.list_gateways().get(provider_id):
             await gateway.refresh(app)
 

@@ -15,10 +15,12 @@ class NoopGateway:
     Args:
         traffic: The store in which a previously enabled gateway may have left services and endpoints. If given, it is
             kept up to date.
+        provider_id: The provider whose endpoints it deletes; by default all.
     """
 
-    def __init__(self, traffic: TrafficRepository | None = None) -> None:
+    def __init__(self, traffic: TrafficRepository | None = None, provider_id: str | None = None) -> None:
         self._traffic = traffic
+        self._provider_id = provider_id
 
     async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
         """Store the app's services without opening any listener."""
@@ -36,7 +38,7 @@ class NoopGateway:
     async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
         """Delete the instance's stored endpoint, if any, without waiting."""
         if self._traffic:
-            await self._traffic.delete_endpoint(instance)
+            await self._traffic.delete_endpoint(instance, self._provider_id)
 
     async def describe_tunnel(self) -> TunnelGateway:
         """Raise `GatewayRefused`: there is no proxy."""

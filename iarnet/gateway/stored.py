@@ -51,7 +51,7 @@ class StoredGateway(ABC):
                 await self._restore(app, before)
                 raise
         if self._mesh:
-            await self._mesh.connect(app, provider_id)
+            await self._mesh.connect(app, provider_id, strict=bool(services))  # no other gateway blocks a removal
 
     async def admit_endpoint(self, instance: Instance) -> None:
         """Add the instance's endpoint, wait for the health checks, and remove the held endpoints it replaces.

@@ -17,7 +17,7 @@ from iarnet.gateway.peer import PeerGateway
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.secrets.base import SecretStore
-from iarnet.store.base import Store
+from iarnet.store.base import Store, TrafficRepository
 from workers.process.node_mode import get_local_provider_id
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ ListRemoteGateways = Callable[[], Mapping[str, Gateway]]
 class NodeGateways:
     """The gateways of a node, by provider.
 
-    `list_remote` returns the current gateways of remote engines. `fallback` is used for providers without a gateway.
+    `list_remote` returns the current gateways of remote providers. Those without a gateway keep `traffic` up to date.
     """
 
     def __init__(
@@ -37,20 +37,20 @@ class NodeGateways:
         local: Gateway,
         list_remote: ListRemoteGateways = dict,
         provider_id: str = LOCAL_PROVIDER_ID,
-        fallback: Gateway | None = None,
+        traffic: TrafficRepository | None = None,
     ) -> None:
         self.local = local
         self._provider_id = provider_id
         self._list_remote = list_remote
-        self._fallback = fallback or NoopGateway()
+        self._traffic = traffic
 
     def all(self) -> Mapping[str, Gateway]:
         """Return the local and remote gateways by provider ID."""
         return {self._provider_id: self.local, **self._list_remote()}
 
     def get(self, provider_id: str) -> Gateway:
-        """Return a provider's gateway, or the fallback if it has none."""
-        return self.all().get(provider_id, self._fallback)
+        """Return a provider's gateway, or a no-op gateway if it has none."""
+        return self.all().get(provider_id) or NoopGateway(self._traffic, provider_id)
 
 
 @asynccontextmanager
@@ -66,16 +66,17 @@ async def open_node_gateways(
     Envoy keeps running afterward unless it has no services. If the gateway was disabled while Envoy is running, Envoy
     stays managed until its apps have been redeployed without it.
     """
-    noop, provider_id = NoopGateway(store.traffic), get_local_provider_id(settings)
+    provider_id = get_local_provider_id(settings)
+    noop = NoopGateway(store.traffic, provider_id)
     if not (settings.gateway.enabled or await _retain_disabled_envoy(settings, store)):
-        yield NodeGateways(noop, list_remote, provider_id, noop)
+        yield NodeGateways(noop, list_remote, provider_id, store.traffic)
         return
     async with AsyncExitStack() as stack:
         used = partial(_is_used, store, provider_id, include_domains=settings.gateway.enabled)
         lazy = LazyGateway(partial(_start_envoy, stack, settings, store, secrets, mesh), used, noop)
         stack.push_async_callback(lazy.aclose)
         await lazy.start_if_needed()
-        yield NodeGateways(lazy, list_remote, provider_id, noop)
+        yield NodeGateways(lazy, list_remote, provider_id, store.traffic)
 
 
 def create_peer_gateway(store: Store, calls: PeerCalls, mesh: GatewayMesh, provider: "PeerProvider") -> Gateway:

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from iarnet.errors import AlreadyExists, NotFound
+from iarnet.gateway.noop import NoopGateway
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.traffic import Endpoint, Route, RouteBackend, Service
 from iarnet.store.sql import SqlStore
@@ -227,3 +228,13 @@ async def test_concurrent_endpoint_updates_are_not_lost(store: SqlStore) -> None
     ending = (store.traffic.set_endpoint_state(name, "suspended") for name in names)
     await asyncio.gather(*(call for both in zip(shared, ending, strict=True) for call in both))
     assert {(one.state, one.weight) for one in await store.traffic.list_endpoints()} == {("suspended", 7)}
+
+
+async def test_endpoint_changes_can_be_limited_to_one_provider(store: SqlStore) -> None:
+    await store.apps.create("shop", GIT)
+    here, there = endpoint(), endpoint().model_copy(update={"provider_id": "elsewhere"})
+    for each in (here, there):
+        await store.traffic.put_endpoint(each)
+    await store.traffic.set_endpoint_state(here.instance, "draining", here.provider_id)
+    await NoopGateway(store.traffic, here.provider_id).drain_endpoint(here.instance, 0)
+    assert await store.traffic.list_endpoints() == [there]
