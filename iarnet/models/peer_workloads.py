@@ -57,7 +57,7 @@ class Refusal(NamedTuple):
 def describe_shared_capabilities(
     capabilities: ProviderCapabilities, limit: Resources, host_ports: range
 ) -> ProviderCapabilities:
-    """Return what a provider offers to a member that may reserve `limit` and publish `host_ports`."""
+    """Return the capabilities offered to a member that may reserve `limit` and publish `host_ports`."""
     restrictions = {
         "container_options": PEER_CONTAINER_OPTIONS,
         "gpu": capabilities.gpu and limit.gpu_millis > 0,

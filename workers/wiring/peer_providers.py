@@ -17,7 +17,7 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import SecretReader
-from iarnet.providers.peer.discovered import describe_peer_providers
+from iarnet.providers.peer.candidates import describe_peer_providers
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.store.base import Clock, Store
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch

@@ -74,7 +74,7 @@ class BorrowedImages:
         return found | {"RepoTags": [image]} if found else None
 
     async def require_image(self, image: str) -> dict[str, Any]:
-        """Return what `inspect_image` does, and make sure that `get_tag` exists. Raises `ImageUnavailable`."""
+        """Inspect the borrower's image, and make sure that `get_tag` exists. Raises `ImageUnavailable`."""
         if not await self._engine.has_image(self.get_tag(image)):
             await self._adopt_shared(image)
         if found := await self.inspect_image(image):
