@@ -36,7 +36,7 @@ _CHUNK_TIMEOUT_S = 60.0
 
 
 class ImageRequest(Value):
-    """The owner's request for a part of the image. `layer` counts from 0, in the order of the configuration's `diff_ids`."""
+    """The owner's request for a part of the image. `layer` is an index into the configuration's `diff_ids`."""
 
     want: Literal["presence", "id", "config", "layer"]
     layer: int = Field(default=0, ge=0)
