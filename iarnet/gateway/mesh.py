@@ -21,6 +21,7 @@ _REFRESH_TIMEOUT_S = 5.0
 """How long one gateway can delay a change on another. It then catches up in the background."""
 
 _HEALTH_TIMEOUT_S = 15.0
+_VACATED_HEALTH_TIMEOUT_S = 3.0
 _POLL_INTERVAL_S = 0.5
 _POLLS_PER_DESCRIPTION = 10
 
@@ -276,13 +277,22 @@ class GatewayMesh:
         if not await self._is_imported(endpoint, provider_id):
             return
         waiter = EndpointWaiter(gateway.endpoint_loads, outlasts_outage=False)
+        is_vacated = await self._is_being_vacated(endpoint.app, provider_id)
+        within_s = _VACATED_HEALTH_TIMEOUT_S if is_vacated else _HEALTH_TIMEOUT_S
         try:
-            await waiter.wait_until_healthy(_as_imported(endpoint), lambda: True, _HEALTH_TIMEOUT_S)
+            await waiter.wait_until_healthy(_as_imported(endpoint), lambda: True, within_s)
         except GatewayUnavailable:
             return
         except TimeoutError:
-            if await self._is_imported(endpoint, provider_id):
+            if not is_vacated and await self._is_imported(endpoint, provider_id):
                 raise await self._unreachable_error(endpoint, provider_id) from None
+
+    async def _is_being_vacated(self, app: str, provider_id: str) -> bool:
+        """Return whether the latest change moves the app off a provider, which must be possible without a tunnel."""
+        for deployment in await self._store.deployments.list(app, limit=1):
+            if plan := await self._store.deployments.get_plan(deployment.id):
+                return any(each.kind == "release" and each.provider_id == provider_id for each in plan.operations)
+        return False
 
     async def _is_imported(self, endpoint: Endpoint, provider_id: str) -> bool:
         """Return whether a provider's gateway has the endpoint as an active one."""

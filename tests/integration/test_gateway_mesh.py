@@ -24,12 +24,14 @@ from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.tunnels.sync import TunnelHost, TunnelSync
 from iarnet.models.component import HealthCheck
 from iarnet.models.domains import Domain
+from iarnet.models.plan import Operation, Plan
 from iarnet.models.provider import ProviderCapabilities, ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import Service
 from iarnet.models.tunnels import TunnelAddress
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from tests.contract.store.builders import begin_input
 from tests.integration.gateway_harness import GIT, ContinuousLoad, Replica, eventually, free_port, http_get, instance
 from tests.stores import new_store
 
@@ -192,13 +194,22 @@ async def test_lost_provider_gets_traffic_only_while_it_has_the_last_endpoint(pr
 
 
 @pytest.mark.slow
-async def test_admission_fails_if_a_tunnel_is_blocked(providers: Providers, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_admission_needs_a_tunnel_unless_the_whole_app_moves(
+    providers: Providers, monkeypatch: pytest.MonkeyPatch
+) -> None:
     providers.tunnel_ip = "127.0.0.250"
     monkeypatch.setattr(mesh_module, "_HEALTH_TIMEOUT_S", 1.0)
     await providers.serve("near", "far")
     with pytest.raises(GatewayUnavailable, match="gateway of near cannot reach api-r1 on far") as error:
         await providers.admit("far", 1)
     assert "127.0.0.250" in error.value.hint
+
+    deployment = await providers.store.deployments.begin(begin_input())
+    release = Operation(id="release", kind="release", provider_id="near")
+    plan = Plan(app="shop", revision=2, cause="deploy", operations=(release,))
+    await providers.store.deployments.save_plan(deployment.id, plan)
+    monkeypatch.setattr(mesh_module, "_VACATED_HEALTH_TIMEOUT_S", 0.1)
+    await providers.admit("far", 2)
 
 
 @pytest.mark.slow
