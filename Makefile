@@ -5,7 +5,7 @@ ARGS ?=
 QUICKSTART = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m workers.process.quickstart
 
 .DEFAULT_GOAL := help
-.PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down clean
+.PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -51,6 +51,13 @@ up: venv machine ## start IARNet, and deploy APP=<git url> when given
 
 down: venv ## stop what `make up` started
 	@$(QUICKSTART) down
+
+cluster: venv machine ## start three nodes on this machine, and deploy the shop across them (needs root)
+	@$(PYTHON) setup/machine.py cluster
+	@DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m cluster up
+
+cluster-down: venv ## remove what `make cluster` started, with its data
+	@.venv/bin/python -m cluster down
 
 clean: ## remove the virtual environment and caches from this directory
 	@rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist

@@ -21,6 +21,7 @@ def main() -> None:
     commands.add_parser("engine-up", help="use or start a Docker engine")
     commands.add_parser("engine-down", help="stop the engine that engine-up started")
     commands.add_parser("host", help="print the engine's DOCKER_HOST value")
+    commands.add_parser("cluster", help="install the programs that `make cluster` needs")
     for name in go_programs.PROGRAMS:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
     for name in conda_programs.VERSIONS:
@@ -45,6 +46,9 @@ def main() -> None:
     with exclusive_lock("machine"):
         if arguments.command == "engine-down":
             engine.stop_engine()
+            return
+        if arguments.command == "cluster":
+            packages.require_programs(packages.FOR_CLUSTER)
             return
         host = engine.start_engine()
         print_progress(f"engine  {host}")

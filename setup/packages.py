@@ -12,6 +12,7 @@ APT_ENV = {"DEBIAN_FRONTEND": "noninteractive"}
 APT_SECONDS = 900
 
 
+FOR_CLUSTER = {"ip": "iproute2", "iptables": "iptables", "sysctl": "procps", "dockerd": "docker.io"}
 FOR_TESTS = {
     "ip": "iproute2",
     "iptables": "iptables",

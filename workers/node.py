@@ -378,7 +378,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     stack.push_async_callback(sharing.aclose)
     BorrowedGateways(sharing.scopes, store.traffic, node_gateways).register(peer_methods)
     stack.push_async_callback(monitors.aclose)
-    builder = LazyImageBuilder(partial(_create_builder, settings, sources, secrets))
+    builder = LazyImageBuilder(partial(create_builder, settings, sources, secrets))
     issuers = CertificateIssuers(settings, secrets, utc_now)
     return NodeAdapters(
         owner,
@@ -430,9 +430,10 @@ def _docker_urls(settings: Settings) -> tuple[str, ...]:
     return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())
 
 
-def _create_builder(
+def create_builder(
     settings: Settings, sources: GitSourceStore, secrets: EncryptedSecretStore, docker_url: str
 ) -> DockerBuilder:
+    """Create the image builder of the engine at `docker_url`, with the configured limits."""
     builds = settings.builds
     return DockerBuilder(
         docker_url,

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -84,7 +85,7 @@ class NodeProcess:
         ours = ("IARNET_", "PYTHONDONTWRITEBYTECODE")
         clean = {k: v for k, v in os.environ.items() if not k.startswith(ours)}
         # Below the kernel's ephemeral port range.
-        first = 10_000 + int(self.name[1:4], 16) * 5
+        first = 10_000 + zlib.crc32(self.name.encode()) % 4096 * 5
         return clean | {
             "IARNET_DATA_DIR": str(self.data),
             "IARNET_NODE_NAME": self.name,

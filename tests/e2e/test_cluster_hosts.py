@@ -39,7 +39,7 @@ def test_application_returns_after_a_power_loss(tmp_path: Path) -> None:
     with create_cluster(tmp_path) as cluster:
         node, observer = cluster.add_node_with_engine(), cluster.add_node()
         start_nodes(node)
-        node.ok("deploy", application(tmp_path / "site", server()).url, "--name", "site")
+        node.ok("deploy", application(tmp_path / "outage", server()).url, "--name", "outage")
         url = f"http://{node.host.ip}:{httpx.URL(node.address('site')).port}"
         assert observer.get(url).text == "ok\n"
         processes = [psutil.Process(pid) for pid in node.host.list_processes()]
@@ -62,7 +62,7 @@ def test_application_returns_after_a_power_loss(tmp_path: Path) -> None:
                 return False
 
         until(is_serving, "the application serves again")
-        assert node.list_containers("site", stopped=True) == ["iarnet-site-web-r1-0"]
+        assert node.list_containers("outage", stopped=True) == ["iarnet-outage-web-r1-0"]
 
 
 def test_killed_run_leaves_nothing(docker_url: str) -> None:

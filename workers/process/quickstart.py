@@ -58,7 +58,7 @@ def start_quickstart(repository: str) -> int:
     if repository:
         status = _run_cli("deploy", repository)
     else:
-        status = _run_cli("deploy", _update_shop_repository().as_uri(), "--name", "shop")
+        status = _run_cli("deploy", update_shop_repository(SHOP_REPOSITORY).as_uri(), "--name", "shop")
     _print_addresses(time.monotonic() - started_at)
     return status
 
@@ -81,6 +81,20 @@ def stop_quickstart() -> int:
         return 1
     print("Stopped. Run `make up` to start again with the same data.")
     return 0
+
+
+def update_shop_repository(repository: Path) -> Path:
+    """Copy `examples/shop` into a Git repository, commit any changes, and return the repository."""
+    if repository.exists():
+        _clear_worktree(repository)
+    shutil.copytree(CHECKOUT_DIR / "examples" / "shop", repository, dirs_exist_ok=True)
+    if not (repository / ".git").exists():
+        _git(repository, "init", "-q", "-b", "main")
+    _git(repository, "add", "-A")
+    if _git(repository, "status", "--porcelain"):
+        author = ("-c", "user.name=make up", "-c", "user.email=make@localhost")
+        _git(repository, *author, "commit", "-q", "-m", "Update the shop example")
+    return repository
 
 
 def _stop_all() -> list[str]:
@@ -160,36 +174,14 @@ def _wait_for_changes() -> None:
         time.sleep(0.5)
 
 
-def _update_shop_repository() -> Path:
-    """Copy `examples/shop` into a Git repository and commit any changes."""
-    if SHOP_REPOSITORY.exists():
-        _clear_worktree(SHOP_REPOSITORY)
-    shutil.copytree(CHECKOUT_DIR / "examples" / "shop", SHOP_REPOSITORY, dirs_exist_ok=True)
-    if not (SHOP_REPOSITORY / ".git").exists():
-        _git("init", "-q", "-b", "main")
-    _git("add", "-A")
-    if _git("status", "--porcelain"):
-        _git(
-            "-c",
-            "user.name=make up",
-            "-c",
-            "user.email=make@localhost",
-            "commit",
-            "-q",
-            "-m",
-            "Update the shop example",
-        )
-    return SHOP_REPOSITORY
-
-
 def _clear_worktree(directory: Path) -> None:
     for entry in directory.iterdir():
         if entry.name != ".git":
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
 
 
-def _git(*args: str) -> str:
-    return subprocess.run(["git", *args], cwd=SHOP_REPOSITORY, check=True, capture_output=True, text=True).stdout
+def _git(repository: Path, *args: str) -> str:
+    return subprocess.run(["git", *args], cwd=repository, check=True, capture_output=True, text=True).stdout
 
 
 def _print_addresses(seconds: float) -> None:
