@@ -80,7 +80,9 @@ class ProviderMonitor:
         lost = False
         while not self._closed:  # a TaskGroup that fails during cancellation swallows the cancellation
             try:
-                await (self._wait_until_reachable() if lost else self._watch())
+                # A failed TaskGroup leaves its task marked as cancelled (before Python 3.13). In Python 3.11.2, the
+                # next `asyncio.timeout` in that task would then end the monitor, so each step has its own task.
+                await asyncio.create_task(self._wait_until_reachable() if lost else self._watch())
                 lost = False
             except* IarnetError as errors:
                 problem = str(errors.exceptions[0])

@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 import pytest
 
-from iarnet.errors import StoreUnavailable
+from iarnet.errors import ProviderUnavailable, StoreUnavailable
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.instance import Instance
@@ -215,6 +215,39 @@ class FailingCall:
         self.call_count += 1
         self.called.set()
         raise self._error
+
+
+@pytest.mark.usefixtures("no_delays")
+async def test_survives_a_health_check_that_times_out_after_the_event_stream_failed(
+    store: SqlStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    provider = MemoryProvider("one")
+    monitor, check_health = create_monitor(store, provider), provider.check_health
+    is_lost = asyncio.Event()
+
+    async def fail_events(owner: str) -> Any:
+        await is_lost.wait()
+        raise ProviderUnavailable("lost")
+        yield
+
+    async def time_out() -> Any:
+        try:
+            async with asyncio.timeout(0):
+                await asyncio.Event().wait()
+        except TimeoutError:
+            return (await check_health()).model_copy(update={"reachable": False})
+
+    monkeypatch.setattr(provider, "events", fail_events)
+    running, batches = asyncio.create_task(monitor.run()), monitor.follow(0)
+    try:
+        assert (await asyncio.wait_for(anext(batches), 10)).status == "active"
+        monkeypatch.setattr(provider, "check_health", time_out)
+        is_lost.set()
+        assert (await asyncio.wait_for(anext(batches), 10)).status == "unreachable"
+    finally:
+        await monitor.aclose()
+        running.cancel()
+        await asyncio.wait([running])
 
 
 @pytest.mark.usefixtures("no_delays")
