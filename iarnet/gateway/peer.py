@@ -16,7 +16,7 @@ from iarnet.errors import (
     StaleEpoch,
 )
 from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.stored import StoredGateway
+from iarnet.gateway.stored_gateway import StoredGateway
 from iarnet.gateway.traffic_config_state import EMPTY_TRAFFIC_CONFIG, AppTrafficConfig
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.base import Value
@@ -162,7 +162,7 @@ class PeerGateway(StoredGateway):
 
 
 def _to_config(traffic: AppTraffic) -> AppTrafficConfig:
-    """Return what the owner gets to see, which is nothing unless the app has services there."""
+    """Return the configuration for the owner, which is empty unless the app has services there."""
     return (
         AppTrafficConfig(**dict(traffic))
         if traffic.services and not traffic.is_ingress_only

@@ -73,24 +73,24 @@ def test_update_and_migration_across_nodes_fail_no_request(pair: Pair, tmp_path:
     controller, owner = pair
     api = server("api", API, publish="false", env="{VERSION: one}", placement=f"{{provider: {owner.name}}}")
     web = server("web", PROXY, needs="[api]", placement="{provider: local-docker}")
-    controller.ok("deploy", application(tmp_path / "shop", api, web).url, "--name", "shop")
-    assert controller.list_containers("shop") == ["iarnet-shop-web-r1-0"]
-    assert owner.list_containers("shop") == ["iarnet-shop-api-r1-0"]
+    controller.ok("deploy", application(tmp_path / "divided", api, web).url, "--name", "divided")
+    assert controller.list_containers("divided") == ["iarnet-divided-web-r1-0"]
+    assert owner.list_containers("divided") == ["iarnet-divided-api-r1-0"]
 
-    with send_requests(controller, controller.address("shop", "web")) as outcomes:
-        controller.ok("deploy", "shop", "--set", "api.env.VERSION=two")
+    with send_requests(controller, controller.address("divided", "web")) as outcomes:
+        controller.ok("deploy", "divided", "--set", "api.env.VERSION=two")
         until(lambda: outcomes["two"] > 5, "the update on the peer answers")
         controller.ok(
-            "deploy", "shop", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=local-docker"
+            "deploy", "divided", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=local-docker"
         )
-        assert owner.list_containers("shop") == []
+        assert owner.list_containers("divided") == []
         controller.ok(
-            "deploy", "shop", "--set", "api.env.VERSION=four", "--set", f"api.placement.provider={owner.name}"
+            "deploy", "divided", "--set", "api.env.VERSION=four", "--set", f"api.placement.provider={owner.name}"
         )
         until(lambda: outcomes["four"] > 5, "the peer answers again")
     assert outcomes.keys() == {"one", "two", "three", "four"}
 
-    url = controller.address("shop", "web")
+    url = controller.address("divided", "web")
     for node in pair:
         node.kill()
     assert controller.get(url).text == "four\n", "no node process is on the data path"
@@ -99,31 +99,31 @@ def test_update_and_migration_across_nodes_fail_no_request(pair: Pair, tmp_path:
             node.start()
         for node in pair:
             node.wait_until_up()
-        until(lambda: controller.cli("exec", "shop", "api", "--", "true").code == 0, "the nodes are connected")
+        until(lambda: controller.cli("exec", "divided", "api", "--", "true").code == 0, "the nodes are connected")
     assert outcomes.keys() == {"four"}
-    until(lambda: controller.cli("delete", "shop", "--yes").code == 0, "it is deleted")
+    until(lambda: controller.cli("delete", "divided", "--yes").code == 0, "it is deleted")
     until(lambda: "envoy" not in owner.host.run("ss", "--listening", "--tcp", "--processes"), "all listeners close")
 
 
 def test_component_on_a_peer_has_its_real_address_and_a_domain(pair: Pair, tmp_path: Path) -> None:
     controller, owner = pair
     env = "{VERSION: afar, APP_URL: 'http://localhost:8080'}"
-    source = application(tmp_path / "site", server("web", API, env=env, placement=f"{{provider: {owner.name}}}"))
-    printed = controller.ok("deploy", source.url, "--name", "site").out
-    url = controller.address("site")
+    source = application(tmp_path / "afield", server("web", API, env=env, placement=f"{{provider: {owner.name}}}"))
+    printed = controller.ok("deploy", source.url, "--name", "afield").out
+    url = controller.address("afield")
     assert (httpx.URL(url).host, url in printed, "cannot reach" in printed) == (owner.host.ip, True, False)
     assert controller.get(url).text == "afar\n"
-    assert controller.ok("exec", "site", "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
+    assert controller.ok("exec", "afield", "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
 
-    controller.ok("domains", "add", "site.example.org", "site", "web", "--http-only")
+    controller.ok("domains", "add", "afield.example.org", "afield", "web", "--http-only")
 
     def get_by_domain(node: ClusterNode) -> str:
         with controller.host.enter():
-            headers = {"host": "site.example.org"}
+            headers = {"host": "afield.example.org"}
             return httpx.get(f"http://{node.host.ip}:{HTTP_PORT}", headers=headers, trust_env=False).text
 
     until(lambda: get_by_domain(controller) == "afar\n", "the controller's gateway serves the domain")
-    controller.ok("delete", "site", "--yes")
+    controller.ok("delete", "afield", "--yes")
 
 
 def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_other(tmp_path: Path) -> None:
@@ -137,16 +137,16 @@ def test_components_on_a_remote_docker_host_and_the_local_engine_reach_each_othe
             node.ok("providers", "add", "box", f"tcp://{host.ip}:2375", "--config-value", "insecure=true")
             api = server("api", API, publish="false", env="{VERSION: one}", placement="{provider: local-docker}")
             web = server("web", PROXY, needs="[api]", placement="{provider: box}")
-            printed = node.ok("deploy", application(tmp_path / "shop", api, web).url, "--name", "shop").out
-            url = node.address("shop", "web")
+            printed = node.ok("deploy", application(tmp_path / "divided", api, web).url, "--name", "divided").out
+            url = node.address("divided", "web")
             assert (httpx.URL(url).host, url in printed) == (host.ip, True)
-            assert node.list_containers("shop") == ["iarnet-shop-api-r1-0"]
+            assert node.list_containers("divided") == ["iarnet-divided-api-r1-0"]
 
             with send_requests(node, url) as outcomes:
-                node.ok("deploy", "shop", "--set", "api.env.VERSION=two")
+                node.ok("deploy", "divided", "--set", "api.env.VERSION=two")
                 until(lambda: outcomes["two"] > 5, "the update answers")
-                node.ok("deploy", "shop", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=box")
+                node.ok("deploy", "divided", "--set", "api.env.VERSION=three", "--set", "api.placement.provider=box")
                 until(lambda: outcomes["three"] > 5, "the remote host answers")
             assert outcomes.keys() == {"one", "two", "three"}
-            assert node.list_containers("shop") == []
-            node.ok("delete", "shop", "--yes")
+            assert node.list_containers("divided") == []
+            node.ok("delete", "divided", "--yes")

@@ -121,7 +121,7 @@ async def test_applies_removals_made_while_node_was_down(harness: GatewayHarness
 async def test_a_change_without_envoy_is_unavailable(
     harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored.APPLY_TIMEOUT_S", 0.2)
+    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.2)
     await local.stop_envoy(harness.paths)
     with pytest.raises(GatewayUnavailable, match="Envoy is not connected"):
         await harness.serve()
@@ -226,7 +226,7 @@ async def test_protocol_change_keeps_endpoints(harness: GatewayHarness) -> None:
 
 
 async def test_a_thousand_services(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored.APPLY_TIMEOUT_S", 120.0)
+    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 120.0)
     apps = [f"app{n}" for n in range(350)]
     for app in apps:
         await harness.store.apps.create(app, GitSource(url="https://example.org/app.git"))

@@ -261,7 +261,7 @@ async def test_connection_survives_suspension(harness: GatewayHarness) -> None:
 
 
 async def test_admit_fails_if_check_does_not_pass(harness: GatewayHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("iarnet.gateway.stored.APPLY_TIMEOUT_S", 0.5)
+    monkeypatch.setattr("iarnet.gateway.stored_gateway.APPLY_TIMEOUT_S", 0.5)
     await harness.serve(harness.service(health=http("/fail", timeout_s=0.2)))
     first = await harness.replica(admitted=False)
     first.failing = True

@@ -18,7 +18,7 @@ from iarnet.gateway.envoy.stats.health_events import HealthEventReader
 from iarnet.gateway.envoy.stats.sampler import TrafficSampler
 from iarnet.gateway.envoy.xds.server import AdsServer
 from iarnet.gateway.mesh import GatewayMesh
-from iarnet.gateway.stored import StoredGateway
+from iarnet.gateway.stored_gateway import StoredGateway
 from iarnet.gateway.traffic_config_state import AppTrafficConfig
 from iarnet.gateway.tunnels.sync import TunnelSync
 from iarnet.models.traffic import CircuitBreakerStatus, Endpoint, EndpointLoad, Service, ServiceTraffic

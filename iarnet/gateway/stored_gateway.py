@@ -1,4 +1,4 @@
-"""What all gateways with a proxy share: each change is stored, applied, and passed to the app's other gateways."""
+"""The base of gateways with a proxy: each change is stored, applied, and passed to the app's other gateways."""
 
 import asyncio
 from abc import ABC, abstractmethod
