@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 
 from tests.contract.docker_engine import IMAGE
@@ -21,6 +22,7 @@ components:
     image: {IMAGE}
     command: httpd -f -p 8080 -h /etc
     ports: [8080]
+    publish: true
     volumes: {{data: /data}}
     health: {{path: /hostname}}
 """
@@ -80,14 +82,17 @@ def test_owner_survives_a_kill_evicts_and_cleans_up_after_a_lost_controller(node
 
     owner.ok("leases", "readmit", lease["id"])
     until(lambda: controller.cli("deploy", "shop").code == 0, "the application is back")
+    url = httpx.URL(controller.address("shop"))
     controller.kill()
-    assert owner.list_containers() == [INSTANCE]
+    assert controller.get(str(url.join("/hostname"))).status_code == 200
+    assert f":{url.port} " in owner.host.run("ss", "--listening", "--tcp", "--numeric")
 
     owner.down()
     owner.extra["IARNET_SHARING__ABANDON_AFTER_S"] = "1"
     owner.up()
     until(lambda: nodes.list_leases()[0]["is_cleaned_up"], "the lease is abandoned")
     assert (nodes.list_leases()[0]["state"], owner.list_containers(stopped=True)) == ("abandoned", [])
+    until(lambda: f":{url.port} " not in owner.host.run("ss", "--listening", "--tcp", "--numeric"), "the port closes")
     assert owner.engine.docker("network", "ls", "--quiet", "--filter=label=iarnet.app").split() == []
     assert "web/data" in owner.ok("leases").out
 
