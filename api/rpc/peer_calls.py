@@ -34,7 +34,7 @@ from iarnet.network.transport.stream import (
 from iarnet.rpc.peer_pb2 import ProviderCallRequest, StreamFrame
 
 MEMBER_LIMITS = {"open calls": 256, "open streams": 256, "buffered bytes": 128 * 1024 * 1024}
-"""What one member may use at a time. A stream counts with the size of its largest message."""
+"""The resources that one member may use at a time. A stream counts with the size of its largest message."""
 
 _REFUSAL_TIMEOUT_S = 5.0
 

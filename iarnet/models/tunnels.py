@@ -27,7 +27,7 @@ class TunnelAddress(Value):
 
 
 class TunnelGateway(Value):
-    """What a gateway reports about itself. It contains no secret.
+    """A gateway's description of itself. It contains no secret.
 
     `key_hash` is the SHA-256 digest of the gateway's public key (SubjectPublicKeyInfo), in hexadecimal. `addresses`
     are tried in order; without any, the gateway can only dial out. Both can change, so controllers ask again.

@@ -7,7 +7,7 @@ from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
 from iarnet.placement.capacity import enforced_resources, free_resources
 from iarnet.placement.filters import count_fitting_replicas, largest_resource_demand, sum_resources
-from iarnet.placement.ranking import Ranking
+from iarnet.placement.provider_ranks import Ranking
 
 _NO_PROVIDER_HINT = (
     "Start Docker on this machine, or connect a provider with `iarnet providers add`. `iarnet "

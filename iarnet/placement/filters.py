@@ -114,7 +114,7 @@ def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState
 
 
 def sum_resources(demands: Sequence[PlacementDemand]) -> Resources:
-    """Return what all replicas of the demands need."""
+    """Return the total resources of all replicas of the demands."""
     return sum((demand.resources * demand.replicas for demand in demands), Resources())
 
 

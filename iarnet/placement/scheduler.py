@@ -7,8 +7,8 @@ from iarnet.models.placement import Placement, PlacementDemand, ProviderAssignme
 from iarnet.models.provider import ProviderState
 from iarnet.placement.failure import build_placement_error
 from iarnet.placement.filters import find_provider_rejection
-from iarnet.placement.ranking import MAX_EXPLAINED_PROVIDERS, Ranking, rank_providers
-from iarnet.placement.splitting import NO_TUNNELS, SplitScheduler, get_failure_domain
+from iarnet.placement.provider_ranks import MAX_EXPLAINED_PROVIDERS, Ranking, rank_providers
+from iarnet.placement.split_scheduler import NO_TUNNELS, SplitScheduler, get_failure_domain
 
 
 def place_components(

@@ -29,7 +29,7 @@ _POLL_INTERVAL_S = 0.02
 
 
 class RelayState(Value):
-    """What the relay Envoy does. It is stored, so that a restarted node leaves it as it is.
+    """The configuration of the relay Envoy. It is stored, so that a restarted node leaves it as it is.
 
     Attributes:
         port: The port on which this node relays.

@@ -1,4 +1,4 @@
-"""What both ends of a tunnel agree on: server names, endpoint keys, TLS and HTTP/2 settings.
+"""The parameters that both ends of a tunnel share: server names, endpoint keys, TLS and HTTP/2 settings.
 
 A tunnel is a connection with mutual TLS that carries one app's traffic from one gateway to another (decision 0107):
 

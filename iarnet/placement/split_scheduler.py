@@ -8,19 +8,19 @@ from iarnet.models.placement import PlacementDemand, ProviderAssignment
 from iarnet.models.provider import ProviderInfo, ProviderState
 from iarnet.placement.failure import build_placement_error
 from iarnet.placement.filters import find_provider_rejection, sum_resources
-from iarnet.placement.ranking import Ranking, rank_providers
+from iarnet.placement.provider_ranks import Ranking, rank_providers
 
 NO_TUNNELS = "provider has no tunnels to the rest of the application"
 
 
 def get_failure_domain(info: ProviderInfo) -> str:
-    """Return what replicas are spread over: a peer with all its providers, or one of this node's providers."""
+    """Return a provider's failure domain: the peer that owns it, or itself if it belongs to this node."""
     return info.node_id or info.id
 
 
 @dataclass(frozen=True, eq=False)
 class _Unit:
-    """What must run on one provider: a single replica, or all replicas of components that share volumes.
+    """A unit that must run on one provider: a single replica, or all replicas of components that share volumes.
 
     `replica` is None in the second case. `current` lists the providers where it runs, the preferred one first.
     """

@@ -12,7 +12,7 @@ from iarnet.models.component import PlacementConstraints
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderCapabilities, ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.placement.ranking import MAX_EXPLAINED_PROVIDERS
+from iarnet.placement.provider_ranks import MAX_EXPLAINED_PROVIDERS
 from iarnet.placement.scheduler import place_components
 from tests.unit.placement.test_scheduler import demand, provider
 
