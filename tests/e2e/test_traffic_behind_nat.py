@@ -27,8 +27,8 @@ def test_a_relay_is_found_outlives_the_nodes_and_stops_when_unused(tmp_path: Pat
 
         api = server("api", API, publish="false", env="{VERSION: afar}", placement=f"{{provider: {hidden.name}}}")
         web = server("web", PROXY, needs="[api]", placement="{provider: local-docker}")
-        hub.ok("deploy", application(tmp_path / "shop", api, web).url, "--name", "shop")
-        url = hub.address("shop", "web")
+        hub.ok("deploy", application(tmp_path / "hidden", api, web).url, "--name", "hidden")
+        url = hub.address("hidden", "web")
         assert hub.get(url).text == "afar\n"
         assert (has_relay(hub), has_relay(hidden)) == (True, True)
 
@@ -40,8 +40,8 @@ def test_a_relay_is_found_outlives_the_nodes_and_stops_when_unused(tmp_path: Pat
             node.start()
         for node in (hub, hidden):
             node.wait_until_up()
-        until(lambda: hub.cli("exec", "shop", "api", "--", "true").code == 0, "the nodes are connected")
+        until(lambda: hub.cli("exec", "hidden", "api", "--", "true").code == 0, "the nodes are connected")
         assert hub.get(url).text == "afar\n"
 
-        until(lambda: hub.cli("delete", "shop", "--yes").code == 0, "it is deleted")
+        until(lambda: hub.cli("delete", "hidden", "--yes").code == 0, "it is deleted")
         until(lambda: not (has_relay(hub) or has_relay(hidden)), "both relay processes have stopped")
