@@ -1,9 +1,11 @@
 """Applications across three hosts with their own engines, one of them behind NAT, as in `make cluster`."""
 
 import asyncio
+import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from itertools import accumulate
 from pathlib import Path
 
 import httpx
@@ -126,6 +128,108 @@ def test_node_behind_nat_deploys_to_the_others(nodes: Nodes, tmp_path: Path) -> 
     delete(nodes, "outbound", controller)
 
 
+def test_killed_host_moves_stateless_components_and_stateful_ones_wait(nodes: Nodes, tmp_path: Path) -> None:
+    controller, victim = nodes.node1, nodes.node2
+    source = application(
+        tmp_path / "failover",
+        server("web", placement="{provider: node2}", **STOP_AT_ONCE),
+        worker("store", placement="{provider: node2}", volumes='["data:/data"]', **STOP_AT_ONCE),
+    )
+    controller.ok("deploy", source.url, "--name", "failover")
+    controller.ok("deploy", "failover", "--set=web.placement.provider=any", "--set=store.placement.provider=any")
+    assert nodes.list_running("failover") == [[], ["store", "web"], []]
+    controller.ok("exec", "failover", "store", "--", "sh", "-c", "echo kept > /data/file")
+
+    victim.kill_host()
+
+    def list_survivors() -> list[str]:
+        return list_components(nodes.node1, "failover") + list_components(nodes.node3, "failover")
+
+    until(lambda: list_survivors() == ["web"], "web runs elsewhere", 90)
+    wait_for_status(controller, "failover", "degraded")
+    until(lambda: fetch(controller, controller.address("failover", "web")) == "ok\n", "web answers again")
+    shown = controller.cli("status", "failover").out
+    assert all(word in shown for word in ("store", "volume", "node2")), shown
+    assert list_survivors() == ["web"]
+
+    victim.restart_host()
+
+    until(lambda: list_components(victim, "failover", stopped=True) == ["store"], "only store is left", 120)
+    wait_for_status(controller, "failover", "running")
+    assert controller.ok("exec", "failover", "store", "--", "cat", "/data/file").out == "kept\n"
+    assert list_survivors() == ["web"]
+    delete(nodes, "failover")
+
+
+def test_application_serves_while_its_controller_is_dead(nodes: Nodes, tmp_path: Path) -> None:
+    controller = nodes.node1
+    source = application(
+        tmp_path / "headless",
+        server("web", placement="{provider: node2}", **STOP_AT_ONCE),
+        server("back", placement="{provider: node3}", publish="false", **STOP_AT_ONCE),
+    )
+    controller.ok("deploy", source.url, "--name", "headless")
+    url, before = controller.address("headless", "web"), controller.instances("headless")
+
+    controller.kill_host()
+
+    until(lambda: nodes.node2.list_statuses()["node1"] == "dead", "the controller is declared dead", 90)
+    assert fetch(nodes.node3, url) == "ok\n"
+    (web,) = nodes.node2.engine.docker("ps", "--quiet", "--filter=label=iarnet.app=headless").split()
+    assert nodes.node2.engine.docker("exec", web, "wget", "-qO-", "http://back:8080") == "ok\n"
+
+    controller.restart_host()
+
+    nodes.wait_for_providers()
+    wait_for_status(controller, "headless", "running")
+    assert controller.instances("headless") == before
+    delete(nodes, "headless")
+
+
+@pytest.mark.parametrize("partition", ["two-way", "one-way", "flapping"])
+def test_singleton_never_runs_twice_and_surplus_replicas_are_removed(
+    nodes: Nodes, tmp_path: Path, partition: str
+) -> None:
+    controller, isolated, app = nodes.node1, nodes.node2, partition
+    source = application(
+        tmp_path / app,
+        worker("only", placement="{provider: node2}", singleton="true", **STOP_AT_ONCE),
+        worker("any", placement="{provider: node2}", **STOP_AT_ONCE),
+    )
+
+    def cut() -> None:
+        isolated.host.drop_packets_from(nodes.node1.host, nodes.node3.host)
+        if partition != "one-way":
+            nodes.node1.host.drop_packets_from(isolated.host)
+            nodes.node3.host.drop_packets_from(isolated.host)
+
+    def heal() -> None:
+        for node in nodes:
+            node.host.accept_all_packets()
+
+    def count(name: str) -> int:
+        return sum(components.count(name) for components in nodes.list_running(app))
+
+    with record_starts_and_exits(nodes, app, "only") as changes:
+        controller.ok("deploy", source.url, "--name", app)
+        controller.ok("deploy", app, "--set=only.placement.provider=any", "--set=any.placement.provider=any")
+        assert nodes.list_running(app) == [[], ["any", "only"], []]
+        for _ in range(2 if partition == "flapping" else 0):
+            cut()
+            until(lambda: controller.list_statuses()["node2"] != "alive", "node2 is suspected", 90)
+            heal()
+            until(lambda: controller.list_statuses()["node2"] == "alive", "node2 is back", 90)
+        cut()
+        until(lambda: "any" in list_components(nodes.node1, app) + list_components(nodes.node3, app), "failover", 90)
+        wait_for_status(controller, app, "degraded")
+        heal()
+        until(lambda: (count("any"), count("only")) == (1, 1), "each component runs once", 120)
+        wait_for_status(controller, app, "running")
+        delete(nodes, app)
+
+    assert max(accumulate(changes)) == 1
+
+
 @pytest.mark.parametrize(
     ("side", "point"),
     [("controller", "instance.intended"), ("controller", "instance.recorded"), ("owner", "container.started")],
@@ -194,6 +298,13 @@ def wait_for_status(controller: ClusterNode, app: str, status: str) -> None:
         raise AssertionError("\n".join([str(error), *reports])) from None
 
 
+def fetch(client: ClusterNode, url: str) -> str | None:
+    try:
+        return client.get(url).text
+    except httpx.TransportError:
+        return None
+
+
 @contextmanager
 def send_requests(client: ClusterNode, url: str, path: str) -> Iterator[LoadResult]:
     """Request a port of the client's own host until the block ends."""
@@ -201,6 +312,25 @@ def send_requests(client: ClusterNode, url: str, path: str) -> Iterator[LoadResu
         with client.host.enter():  # the generator's thread stays on the host
             load = stack.enter_context(generate_load(httpx.URL(url).port or 80, per_s=20, path=path))
         yield load
+
+
+@contextmanager
+def record_starts_and_exits(nodes: Nodes, app: str, component: str) -> Iterator[list[int]]:
+    """Yield a list that, after the block, has 1 for each start and -1 for each exit on any engine, in order."""
+    filters = [f"label=iarnet.app={app}", f"label=iarnet.component={component}", "event=start", "event=die"]
+    words = ["events", "--since=1", "--format={{.TimeNano}} {{.Action}}", *(f"--filter={each}" for each in filters)]
+    changes: list[int] = []
+    with ExitStack() as stack:
+        streams = []
+        for node in nodes:
+            argv = ["docker", "--host", node.engine.url, *words]
+            streams.append(stack.enter_context(subprocess.Popen(argv, stdout=subprocess.PIPE, text=True)))
+            stack.callback(streams[-1].kill)
+        yield changes
+        for stream in streams:
+            stream.terminate()
+        lines = sorted(line for stream in streams for line in stream.communicate(timeout=30)[0].splitlines())
+        changes += [1 if line.endswith("start") else -1 for line in lines]
 
 
 def _sees_all_providers(node: ClusterNode) -> bool:
