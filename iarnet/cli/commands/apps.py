@@ -148,7 +148,7 @@ def show_status(
             c["kind"],
             colorize_status(c["phase"] if c["state"] == "changing" else c["state"]),
             _format_replicas(c),
-            c["provider_id"],
+            ", ".join(dict.fromkeys(instance["provider_id"] for instance in c["instances"])),
             ", ".join(format_published_address(url, c["on_all_interfaces"]) for url in c["addresses"]),
             *(format_traffic(c) if show_traffic else ()),
             c["detail"],

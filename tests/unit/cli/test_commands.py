@@ -374,6 +374,14 @@ def test_status_shows_only_tail_of_failure_log(call, monkeypatch):
     assert shown == ["  | (22 earlier lines omitted; see `iarnet logs shop`)", *(f"  | {line}" for line in log[22:])]
 
 
+def test_status_lists_each_provider_of_a_component_once(call, monkeypatch):
+    status = document(call("status", "shop", "--json"))
+    status["components"][0]["instances"] = [{"provider_id": id, "state": "running"} for id in ("a", "b", "a")]
+    monkeypatch.setattr(ApiClient, "get", lambda *_, **__: status)
+
+    assert "  a, b  " in call("status", "shop").stdout
+
+
 def test_restart_requires_running_instance(call):
     result = call("restart", "shop", "web", "--json")
     assert (result.exit_code, error_json(result)["code"]) == (5, "Conflict")
