@@ -1,4 +1,4 @@
-"""Where an application's ports are published, and whether this node can reach those on other machines."""
+"""The addresses of an application's published ports, and reachability checks for those on other machines."""
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
