@@ -9,8 +9,8 @@ import ssl
 import subprocess
 import tarfile
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -98,6 +98,28 @@ def repo(tmp_path: Path) -> Repo:
 @pytest.fixture
 def sources(tmp_path: Path) -> GitSourceStore:
     return GitSourceStore(tmp_path / "sources", allow_file=True)
+
+
+ListProcesses = Callable[[], set[psutil.Process]]
+
+
+@pytest.fixture
+def git_processes() -> ListProcesses:
+    """Return a function that lists the running Git processes that the current test started.
+
+    A tree that an earlier test of this worker left open keeps its processes until it is garbage-collected.
+    """
+    earlier = _list_git_processes()
+    return lambda: _list_git_processes() - earlier
+
+
+def _list_git_processes() -> set[psutil.Process]:
+    found = set()
+    for child in psutil.Process().children(recursive=True):
+        with suppress(psutil.NoSuchProcess):
+            if child.status() != psutil.STATUS_ZOMBIE and child.name().startswith("git"):
+                found.add(child)
+    return found
 
 
 def permissive_store(tmp_path: Path, **options: object) -> GitSourceStore:
@@ -306,17 +328,17 @@ async def test_a_tree_is_read_without_links(sources: GitSourceStore, repo: Repo)
     tree.close()
 
 
-async def test_reading_leaves_no_process(sources: GitSourceStore, repo: Repo) -> None:
+async def test_reading_leaves_no_process(sources: GitSourceStore, repo: Repo, git_processes: ListProcesses) -> None:
     _, hash = await import_commit(sources, repo.url)
     tree = await sources.tree("shop", hash)
     tree.read("run.sh")
-    assert _git_processes()
+    assert git_processes()
     tree.close()
-    assert not _git_processes()
+    assert not git_processes()
     tree = await sources.tree("shop", hash)
     tree.subtree("web").read("app.py")
     del tree
-    assert not _git_processes()
+    assert not git_processes()
 
 
 async def test_several_threads_may_read_one_tree(sources: GitSourceStore, repo: Repo) -> None:
@@ -334,7 +356,7 @@ async def test_several_threads_may_read_one_tree(sources: GitSourceStore, repo: 
 
 
 async def test_an_archive_is_reproducible_and_stays_inside(
-    sources: GitSourceStore, repo: Repo, tmp_path: Path
+    sources: GitSourceStore, repo: Repo, tmp_path: Path, git_processes: ListProcesses
 ) -> None:
     (repo.path / "passwd").symlink_to("/etc/passwd")
     (repo.path / "up").symlink_to("../../etc/passwd")
@@ -358,7 +380,7 @@ async def test_an_archive_is_reproducible_and_stays_inside(
     assert members["run.sh"].mode == 0o755
     assert members["web"].isdir()
     assert {(m.mtime, m.uid, m.gid, m.uname) for m in members.values()} == {(0, 0, 0, "")}
-    assert not _git_processes()
+    assert not git_processes()
 
 
 async def test_archives_subdirectory(sources: GitSourceStore, repo: Repo) -> None:
@@ -367,14 +389,16 @@ async def test_archives_subdirectory(sources: GitSourceStore, repo: Repo) -> Non
         assert tar.getnames() == ["app.py"]
 
 
-async def test_abandoned_archive_leaves_no_process(sources: GitSourceStore, repo: Repo) -> None:
+async def test_abandoned_archive_leaves_no_process(
+    sources: GitSourceStore, repo: Repo, git_processes: ListProcesses
+) -> None:
     repo.put("large.bin", os.urandom(9_000_000))
     repo.commit()
     _, hash = await import_commit(sources, repo.url)
     chunks = sources.archive("shop", hash)
     assert len(await anext(chunks)) > 500_000
     await chunks.aclose()  # type: ignore[attr-defined]
-    assert not _git_processes()
+    assert not git_processes()
 
 
 async def test_delete_removes_repository(sources: GitSourceStore, repo: Repo, tmp_path: Path) -> None:
@@ -659,23 +683,27 @@ async def test_redirect_loop_fails(tmp_path: Path, git_server: GitHttpServer) ->
         await permissive_store(tmp_path).resolve(GitSource(url=f"{git_server.url}/old/.git"))
 
 
-async def test_unresponsive_server_times_out(tmp_path: Path, git_server: GitHttpServer) -> None:
+async def test_unresponsive_server_times_out(
+    tmp_path: Path, git_server: GitHttpServer, git_processes: ListProcesses
+) -> None:
     git_server.stall = threading.Event()
     sources = permissive_store(tmp_path, limits=GitFetchLimits(time_s=1.0))
     with pytest.raises(SourceError, match="timed out after 1 s"):
         await sources.resolve(GitSource(url=f"{git_server.url}/repo/.git"))
-    assert not _git_processes()
+    assert not git_processes()
 
 
-async def test_cancellation_kills_git(tmp_path: Path, git_server: GitHttpServer) -> None:
+async def test_cancellation_kills_git(
+    tmp_path: Path, git_server: GitHttpServer, git_processes: ListProcesses
+) -> None:
     git_server.stall = threading.Event()
     task = asyncio.create_task(permissive_store(tmp_path).resolve(GitSource(url=f"{git_server.url}/repo/.git")))
     assert await asyncio.to_thread(git_server.request_received.wait, 20)
-    assert _git_processes()
+    assert git_processes()
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
-    assert not _git_processes()
+    assert not git_processes()
 
 
 async def test_https_with_custom_ca_bundle(tmp_path: Path, git_server: GitHttpServer, repo: Repo) -> None:
@@ -790,7 +818,7 @@ async def test_concurrent_fetches(sources: GitSourceStore, repo: Repo) -> None:
     assert [source.commit for source in found] == commits * 2
 
 
-async def test_rejects_git_bomb(tmp_path: Path, repo: Repo) -> None:
+async def test_rejects_git_bomb(tmp_path: Path, repo: Repo, git_processes: ListProcesses) -> None:
     """Ten identical entries on each of ten levels: ten billion files in a dozen objects."""
     inner = repo.git("hash-object", "-w", "run.sh")
     kind, mode = "blob", "100644"
@@ -802,7 +830,7 @@ async def test_rejects_git_bomb(tmp_path: Path, repo: Repo) -> None:
     sources = GitSourceStore(tmp_path / "sources", allow_file=True, limits=GitFetchLimits(files=1000))
     with pytest.raises(SourceTooLarge):
         await import_commit(sources, repo.url, "bomb")
-    assert not _git_processes()
+    assert not git_processes()
 
 
 async def test_rejects_malformed_object(sources: GitSourceStore, repo: Repo) -> None:
@@ -874,9 +902,3 @@ def snapshot(directory: Path) -> dict[str, str]:
 
 async def read_archive(sources: GitSourceStore, tree: str, path: str = ".") -> bytes:
     return b"".join([chunk async for chunk in sources.archive("shop", tree, path)])
-
-
-def _git_processes() -> list[str]:
-    """Return the running Git processes that this process started."""
-    children = psutil.Process().children(recursive=True)
-    return [c.name() for c in children if c.status() != psutil.STATUS_ZOMBIE and c.name().startswith("git")]
