@@ -17,11 +17,13 @@ from bench import (
     gateway_scale,
     gossip_scale,
     gossip_serf,
+    host_failover,
     idle_connections,
     instance_restart,
     many_apps,
     noop_import,
     operation_rate,
+    peer_deploy_time,
     postgresql,
     rolling_update,
     route_updates,
@@ -55,6 +57,8 @@ BENCHMARKS: dict[str, Benchmark] = {
     "instance_restart": instance_restart.run,
     "gossip_scale": gossip_scale.run,
     "gossip_serf": gossip_serf.run,
+    "host_failover": host_failover.run,
+    "peer_deploy_time": peer_deploy_time.run,
 }
 
 

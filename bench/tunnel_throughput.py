@@ -1,4 +1,4 @@
-"""Benchmark: bulk throughput between two gateways, compared with a hand-configured Envoy tunnel."""
+"""Benchmark: bulk throughput between two gateways, compared with two hand-configured Envoy tunnels."""
 
 import asyncio
 import socket
@@ -9,7 +9,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from bench.background_load import wait_for_idle_machine
 from bench.gateway_fixture import APP, COMPONENT, free_port, make_service
 from bench.load_generator import LoadGenerator
 from bench.options import Options
@@ -26,41 +25,46 @@ from iarnet.models.traffic import Endpoint, PortProtocol
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelAddress
 
 _GOAL = 0.9
-_FULL_SIZE_MIB = 2048
+_SIZE_MIB = 128
+_ROUNDS = 40
 _MIB = 1 << 20
 _TIMEOUT_S = 30.0
 _SENDER, _INSTANCE, _RECEIVER = "127.0.0.1", "127.0.0.2", "127.0.0.3"
 _PROTOCOLS: tuple[PortProtocol, ...] = ("tcp", "http")
+_BASELINES = {"CONNECT over HTTP/2": True, "TCP proxy": False}
+"""Name -> whether it uses CONNECT."""
 _HTTP2 = {"allow_connect": True, "initial_stream_window_size": _MIB, "initial_connection_window_size": 2**31 - 1}
 
 
 async def run(_: LoadGenerator, directory: Path, options: Options) -> list[BenchmarkResult]:
-    size_mib = options.scaled(_FULL_SIZE_MIB)
     async with AsyncExitStack() as stack:
         ports = {protocol: free_port() for protocol in _PROTOCOLS}
         servers = {p: stack.enter_context(socket.create_server((_INSTANCE, port))) for p, port in ports.items()}
         await _start_gateways(stack, directory, ports)
         targets: dict[str, tuple[int, socket.socket]] = {p: (ports[p], servers[p]) for p in _PROTOCOLS}
-        targets["static"] = await _start_static_tunnel(stack, directory, ports["tcp"]), servers["tcp"]
+        for name, use_connect in _BASELINES.items():
+            entrance = await _start_static_tunnel(stack, directory, ports["tcp"], use_connect=use_connect)
+            targets[name] = entrance, servers["tcp"]
         rates: dict[str, list[float]] = {name: [] for name in targets}
         for port, server in targets.values():
             await _measure(port, server, 1)  # warm-up
-        for number in range(options.rounds):
-            await wait_for_idle_machine(options.idle_timeout_s)
+        for number in range(max(2, options.scaled(_ROUNDS))):
             for name in sorted(targets, reverse=bool(number % 2)):
-                rates[name].append(await _measure(*targets[name], size_mib))
-    baseline = statistics.median(rates["static"])
-    return [
-        BenchmarkResult(
-            f"download through a tunnel, `{protocol}` port",
-            f"{rate:.0f} MiB/s ({rate / baseline:.2f}×)",
-            goal=f"≥ {_GOAL}×",
-            baseline=f"{baseline:.0f} MiB/s",
-            met=rate >= _GOAL * baseline,
-        )
-        for protocol in _PROTOCOLS
-        for rate in [statistics.median(rates[protocol])]
-    ]
+                rates[name].append(await _measure(*targets[name], _SIZE_MIB))
+    return [_compare(protocol, name, rates) for protocol in _PROTOCOLS for name in _BASELINES]
+
+
+def _compare(protocol: str, baseline: str, rates: dict[str, list[float]]) -> BenchmarkResult:
+    """Compare within each round, because background load changes between rounds."""
+    ratios = [ours / theirs for ours, theirs in zip(rates[protocol], rates[baseline], strict=True)]
+    low, ratio, high = statistics.quantiles(ratios, method="inclusive")
+    return BenchmarkResult(
+        f"download through a tunnel, `{protocol}` port",
+        f"{statistics.median(rates[protocol]):.0f} MiB/s, {ratio:.2f}× (quartiles {low:.2f}–{high:.2f})",
+        goal=f"≥ {_GOAL}×",
+        baseline=f"{baseline}: {statistics.median(rates[baseline]):.0f} MiB/s",
+        met=ratio >= _GOAL,
+    )
 
 
 async def _measure(port: int, server: socket.socket, size_mib: int) -> float:
@@ -120,8 +124,10 @@ async def _start_gateways(stack: AsyncExitStack, directory: Path, ports: dict[Po
         await ads.wait_until_applied(APP, _TIMEOUT_S)
 
 
-async def _start_static_tunnel(stack: AsyncExitStack, directory: Path, instance_port: int) -> int:
-    """Start two Envoys that carry TCP by CONNECT over HTTP/2 with mTLS, and return the port of the entrance."""
+async def _start_static_tunnel(
+    stack: AsyncExitStack, directory: Path, instance_port: int, *, use_connect: bool
+) -> int:
+    """Start two Envoys that carry TCP over mTLS, as it is or by HTTP/2 CONNECT, and return the entrance's port."""
     entrance, middle = free_port(), free_port()
     identity = load_identity(directory / "static.pem")
     certificate = {"inline_string": identity.certificate}
@@ -129,17 +135,13 @@ async def _start_static_tunnel(stack: AsyncExitStack, directory: Path, instance_
         "tls_certificates": [{"certificate_chain": certificate, "private_key": {"inline_string": identity.key}}],
         "validation_context": {"verify_certificate_spki": [encode_key_hash(identity.key_hash)]},
     }
-    proxy = _extension(
-        "filters.network.tcp_proxy.v3.TcpProxy",
-        stat_prefix="in",
-        cluster="next",
-        tunneling_config={"hostname": "api:1"},
-    )
+    tunneling = {"tunneling_config": {"hostname": "api:1"}} if use_connect else {}
+    proxy = _extension("filters.network.tcp_proxy.v3.TcpProxy", stat_prefix="in", cluster="next", **tunneling)
     kind = "upstreams.http.v3.HttpProtocolOptions"
     http2 = _extension(kind, explicit_http_config={"http2_protocol_options": _HTTP2})["typed_config"]
     upstream = {
         "transport_socket": _extension("transport_sockets.tls.v3.UpstreamTlsContext", common_tls_context=tls),
-        "typed_extension_protocol_options": {f"envoy.extensions.{kind}": http2},
+        "typed_extension_protocol_options": {f"envoy.extensions.{kind}": http2} if use_connect else {},
     }
     action = {
         "cluster": "next",
@@ -157,8 +159,9 @@ async def _start_static_tunnel(stack: AsyncExitStack, directory: Path, instance_
     accept = _extension(
         "transport_sockets.tls.v3.DownstreamTlsContext", common_tls_context=tls, require_client_certificate=True
     )
+    exit_chain = {"filters": [manager if use_connect else proxy], "transport_socket": accept}
     for port, chain, target, cluster in (
-        (middle, {"filters": [manager], "transport_socket": accept}, _address(_INSTANCE, instance_port), {}),
+        (middle, exit_chain, _address(_INSTANCE, instance_port), {}),
         (entrance, {"filters": [proxy]}, _address(_SENDER, middle), upstream),
     ):
         paths = prepare_envoy_paths(directory / f"static-{port}")

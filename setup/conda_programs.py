@@ -6,7 +6,9 @@ from types import MappingProxyType
 
 from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
-VERSIONS = MappingProxyType({"consul": "1.7.3", "coredns": "1.8.4", "docker-compose": "5.5.1", "etcd": "3.4.16"})
+VERSIONS = MappingProxyType(
+    {"consul": "1.7.3", "coredns": "1.8.4", "docker-compose": "5.5.1", "etcd": "3.4.16", "nomad": "1.6.3"}
+)
 """Package name -> pinned version."""
 
 INSTALL_SECONDS = 900
