@@ -29,11 +29,14 @@ from workflows.runtime.workflow_id import require_workflow_id
 _HOLD_CHECK_INTERVAL_S = 30.0
 _HELD_INSTANCE_CHECK_INTERVAL_S = 5.0
 _CHANGE_RETRY_DELAY_S = 10.0
+_FIRST_MIGRATION_RETRY_S, _MAX_MIGRATION_RETRY_S = 30.0, 900.0
+_MAX_MIGRATION_RETRIES = 100  # about a day
 _FAILURE_EVENTS = ("died", "oom", "unhealthy", "removed")
 # Task names. They contain a dot, so they cannot collide with restart tasks, which are named after instances.
 _START_CHANGE_TASK = "start.change"
 _RETRY_DELAY_TASK = "pause.change"
 _HOLD_CHECK_TASK = "guard.holds"
+_MIGRATION_RETRY_TASK = "pause.migration"
 
 
 @workflow.defn
@@ -59,6 +62,8 @@ class HealthWatch:
         self._pending: dict[str, ProviderEvent] = {e.instance.name: e for e in state.pending}
         self._unreachable: set[str] = set(state.lost)
         self._pending_change: ChangeRequest | None = state.heal
+        self._failed_migrations = state.failed_migrations
+        self._retries_migration = state.retries_migration
 
     @workflow.run
     async def run(self, state: HealthWatchState) -> None:
@@ -76,16 +81,11 @@ class HealthWatch:
     def provider_events(self, batch: ProviderEventBatch) -> None:
         """Receive instance events, or notice that a provider became unreachable or active again."""
         self._pending |= {e.instance.name: e for e in batch.events if e.kind in _FAILURE_EVENTS}
+        if batch.status:
+            self._failed_migrations, self._retries_migration = 0, False
         if batch.status == "unreachable":
             self._unreachable.add(batch.provider_id)
-            # A rollback would target the same revision on the same providers, so what could be moved stays.
-            self._pending_change = ChangeRequest(
-                app=self._app,
-                cause="migrate",
-                fetch=False,
-                on_failure="hold",
-                avoid_providers=tuple(sorted(self._unreachable)),
-            )
+            self._pending_change = self._build_migration()
         if batch.status == "active":
             self._unreachable.discard(batch.provider_id)
             self._pending_change = ChangeRequest(app=self._app, cause="heal", fetch=False)
@@ -102,6 +102,9 @@ class HealthWatch:
             return
         self._holds.pop(hold.run_id, None)
         self._budgets.prune(workflow.time())
+        if hold.is_failed_migration and self._unreachable and self._failed_migrations < _MAX_MIGRATION_RETRIES:
+            self._failed_migrations += 1
+            self._retries_migration = True
 
     @workflow.signal
     def end(self, _: object = None) -> None:
@@ -130,6 +133,7 @@ class HealthWatch:
             or unguarded
             or bool(self._actionable_events())
             or self._can_start_change()
+            or self._needs_migration_timer()
             or self._can_continue_as_new()
         )
 
@@ -145,9 +149,12 @@ class HealthWatch:
             and not self._tasks.keys() & {_START_CHANGE_TASK, _RETRY_DELAY_TASK}
         )
 
+    def _needs_migration_timer(self) -> bool:
+        return self._retries_migration and _MIGRATION_RETRY_TASK not in self._tasks
+
     def _can_continue_as_new(self) -> bool:
         """Check whether the history is long and no work is in progress that a new run would lose."""
-        busy = self._tasks.keys() - {_RETRY_DELAY_TASK, _HOLD_CHECK_TASK} - self._backing_off
+        busy = self._tasks.keys() - {_RETRY_DELAY_TASK, _HOLD_CHECK_TASK, _MIGRATION_RETRY_TASK} - self._backing_off
         return workflow.info().is_continue_as_new_suggested() and not busy
 
     def _start_ready_tasks(self) -> None:
@@ -160,6 +167,8 @@ class HealthWatch:
             self._start_task(_START_CHANGE_TASK, self._start_change)
         if self._holds and _HOLD_CHECK_TASK not in self._tasks:
             self._start_task(_HOLD_CHECK_TASK, self._expire_orphaned_holds)
+        if self._needs_migration_timer():
+            self._start_task(_MIGRATION_RETRY_TASK, self._retry_migration)
 
     def _start_task(self, name: str, work: Callable[[], Awaitable[None]]) -> None:
         task = asyncio.create_task(self._run_logging_errors(name, work))
@@ -328,6 +337,21 @@ class HealthWatch:
             _log_failure(_START_CHANGE_TASK, error)
             return False
 
+    def _build_migration(self) -> ChangeRequest:
+        # A rollback would target the same revision on the same providers, so what could be moved stays.
+        avoided = tuple(sorted(self._unreachable))
+        return ChangeRequest(app=self._app, cause="migrate", fetch=False, on_failure="hold", avoid_providers=avoided)
+
+    async def _retry_migration(self) -> None:
+        """Request the failed migration again after a backoff, unless a provider's status changes first."""
+        delay_s = min(_FIRST_MIGRATION_RETRY_S * 2 ** (self._failed_migrations - 1), _MAX_MIGRATION_RETRY_S)
+        try:
+            await workflow.wait_condition(lambda: not self._retries_migration, timeout=delay_s)
+        except TimeoutError:
+            if self._retries_migration:
+                self._retries_migration = False
+                self._pending_change = self._pending_change or self._build_migration()
+
     async def _expire_orphaned_holds(self) -> None:
         """Drop the holds of terminated changes, which never release them, and request a recovery."""
         while self._holds and not self._ended:
@@ -356,6 +380,8 @@ class HealthWatch:
             pending=tuple(self._pending.values()),
             lost=tuple(sorted(self._unreachable)),
             heal=self._pending_change,
+            failed_migrations=self._failed_migrations,
+            retries_migration=self._retries_migration,
         )
 
     def _render_details(self) -> str:

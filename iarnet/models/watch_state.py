@@ -13,12 +13,13 @@ class AutoRestartHold(Value):
     """A change's notice to the health watch that it is executing a plan or, with `release`, that it has ended.
 
     A stop or deletion holds `all_instances`. A deployment holds those that its `held_instances` query returns. Held
-    instances are not restarted.
+    instances are not restarted. `is_failed_migration` asks the watch to try the change again later.
     """
 
     run_id: str
     all_instances: bool = False
     release: bool = False
+    is_failed_migration: bool = False
 
 
 class ProviderWatchState(Value):
@@ -47,6 +48,8 @@ class HealthWatchState(Value):
     pending: tuple[ProviderEvent, ...] = ()
     lost: tuple[str, ...] = ()
     heal: ChangeRequest | None = None
+    failed_migrations: int = 0
+    retries_migration: bool = False
 
 
 class CertificateWatchState(Value):

@@ -1,25 +1,31 @@
 """Changes to an application that spans two providers leave listeners and networks only where it runs."""
 
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from temporalio import activity
 from temporalio.client import Client
 
 from iarnet.gateway.noop import NoopGateway
+from iarnet.models.activity_io import ProviderEventBatch
 from iarnet.models.component import PlacementConstraints
 from iarnet.models.provider import ProviderHealth, ProviderState
 from iarnet.models.traffic import AppNetwork
+from iarnet.models.workflow_io import ChangeRequest
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.contract.gateway_doubles import SingleItemRegistry
+from tests.integration.gateway_harness import eventually
 from tests.stores import new_store
 from tests.workflows.release_harness import NAMES, NODE, ReleaseHarness, clock, instance_name, wait_for_error
+from workers.pools import ActivityGroups
 
 SERVED = {*NAMES} - {"migrate"}
 
 
 class SplitHarness(ReleaseHarness):
-    """A node with the providers `near` and `far`, whose gateways have tunnels."""
+    """A node with the providers `near`, `far` and `spare`, whose gateways have tunnels."""
 
     async def add_providers(self) -> None:
         await self.providers.unregister(self.provider.info.id)
@@ -27,7 +33,7 @@ class SplitHarness(ReleaseHarness):
         network = AppNetwork(addresses=("gateway",), subnet="memory")
         self.sites = {
             id: MemoryProvider(id, home=NODE, owner=NODE, network=network, faults=self._fault, pause=self._step)
-            for id in ("near", "far")
+            for id in ("near", "far", "spare")
         }
         self.provider = self.sites["near"]
         for site in self.sites.values():
@@ -38,6 +44,15 @@ class SplitHarness(ReleaseHarness):
             await self.store.providers.save_state(
                 ProviderState(info=site.info, status="active", capacity=capacity, health=health, seen_at=clock())
             )
+
+    def _activities(self) -> ActivityGroups:
+        @activity.defn
+        async def start_change(request: ChangeRequest) -> bool:
+            """Start the change with the first revision, because the harness has no source to analyze."""
+            return await self.watch_activities().start_change(request.model_copy(update={"revision": 1}))
+
+        groups = super()._activities()
+        return replace(groups, shared=[*groups.shared, start_change])
 
     def place_far(self, *names: str) -> None:
         self.placement = {n: PlacementConstraints(providers=("far" if n in names else "near",)) for n in NAMES}
@@ -85,4 +100,30 @@ async def test_failed_first_deployment_releases_every_provider(harness: SplitHar
     harness.place_far("web")
     harness.broken = {instance_name("shop", "db", 1)}
     assert await wait_for_error(await harness.deploy("shop", 1, on_failure=on_failure)) is not None
-    assert [await harness.describe(id) for id in harness.sites] == [(set(), set(), set())] * 2
+    assert [await harness.describe(id) for id in harness.sites] == [(set(), set(), set())] * 3
+
+
+@pytest.mark.slow
+async def test_failed_migration_is_retried_without_a_provider_event(harness: SplitHarness, client: Client) -> None:
+    async def set_status(id: str, status: str) -> None:
+        (state,) = (each for each in await harness.store.providers.list_states() if each.info.id == id)
+        await harness.store.providers.save_state(state.model_copy(update={"status": status}))
+
+    async def has_migration(status: str) -> bool:
+        latest = await harness.last_deployment("shop")
+        return (latest.cause, latest.status) == ("migrate", status)
+
+    harness.placement = {"db": PlacementConstraints(providers=("near",))}
+    harness.placement["mail"] = PlacementConstraints(providers=("far", "spare"))
+    await set_status("spare", "draining")
+    assert await wait_for_error(await harness.deploy("shop", 1)) is None
+
+    await set_status("far", "unreachable")
+    lost = ProviderEventBatch(provider_id="far", cursor=1, status="unreachable")
+    await client.get_workflow_handle("watch.shop").signal("provider_events", lost)
+    await eventually(lambda: has_migration("failed"), 30)
+
+    await set_status("spare", "active")
+    await eventually(lambda: has_migration("succeeded"), 90)
+    assert "mail" in (await harness.describe("spare"))[0]
+    await harness.end_watches("shop")

@@ -29,7 +29,14 @@ from activities.options import (
 from activities.planning import PlanningActivities
 from activities.sources import SourceActivities
 from activities.watches import WatchActivities
-from iarnet.errors import IarnetError, InsufficientCapacity, ProviderRefused, error_from_details
+from iarnet.errors import (
+    IarnetError,
+    InsufficientCapacity,
+    ProviderRefused,
+    StopUnconfirmed,
+    VolumeUnavailable,
+    error_from_details,
+)
 from iarnet.models.activity_io import (
     BeginChangeInput,
     ChangeKind,
@@ -55,6 +62,7 @@ from workflows.runtime.workflow_id import require_workflow_id
 
 _EXECUTION_STEPS = {"deploy": "deploying", "stop": "stopping", "delete": "deleting"}
 _REFUSAL_CODES = (InsufficientCapacity.__name__, ProviderRefused.__name__)
+_WAITING_CODES = (VolumeUnavailable.__name__, StopUnconfirmed.__name__)
 
 
 class ChangeSaga:
@@ -375,7 +383,7 @@ class ChangeSaga:
             summary=f"record: {status}",
             **FINISH_CHANGE_OPTIONS,
         )
-        await self._release_hold(deployment, status)
+        await self._release_hold(deployment, status, failure)
         self.tracker.set_result(status, failure)
         if failure:
             raise failure_to_application_error(failure)
@@ -402,8 +410,13 @@ class ChangeSaga:
         else:
             await self._signal_watch(hold)
 
-    async def _release_hold(self, deployment: Deployment, status: DeploymentStatus) -> None:
-        if self._plan is None:
+    async def _release_hold(
+        self, deployment: Deployment, status: DeploymentStatus, failure: DeploymentFailure | None
+    ) -> None:
+        # A component that waits for its provider needs no retry: the provider's return starts a change.
+        is_waiting = failure is not None and failure.code in _WAITING_CODES
+        is_failed_migration = self._request.cause == "migrate" and status == "failed" and not is_waiting
+        if self._plan is None and not is_failed_migration:
             return
         if self._kind == "deploy":
             nothing_runs = status in ("cancelled", "rolled-back") and not deployment.previous_revision
@@ -412,7 +425,10 @@ class ChangeSaga:
         if nothing_runs:
             await self._signal_watch(None)
         else:
-            await self._signal_watch(AutoRestartHold(run_id=workflow.info().run_id, release=True))
+            run_id = workflow.info().run_id
+            await self._signal_watch(
+                AutoRestartHold(run_id=run_id, release=True, is_failed_migration=is_failed_migration)
+            )
 
     async def _signal_watch(self, hold: AutoRestartHold | None) -> None:
         app = self._request.app
