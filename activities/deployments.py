@@ -16,7 +16,12 @@ from iarnet.models.app import AppEvent, AppOverrides, AppStatus
 from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeResult
-from iarnet.monitoring.published_ports import PublishedPort, PublishedPortChecker, load_published_ports
+from iarnet.monitoring.published_ports import (
+    PublishedPort,
+    PublishedPortChecker,
+    load_entry_providers,
+    load_published_ports,
+)
 from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.observability.tracing import get_trace_id
 from iarnet.planning.override_merge import get_requested_variables
@@ -147,10 +152,12 @@ class DeploymentRecordActivities:
             await self._store.ledger.release_ports(deployment.app)
 
     async def _release_moved_ports(self, app: str, running: list[Instance]) -> None:
-        """Release the host ports of components on the providers that they have left for others."""
+        """Release the host ports of components on the providers that neither run nor publish them any longer."""
         claims = await self._store.ledger.list_app_ports(app)
+        entries = await load_entry_providers(self._store, app, await self._store.traffic.list_services(app))
         locations = {(instance.provider_id, instance.component) for instance in running}
         components = {component for _, component in locations}
+        locations |= {(provider_id, component) for component, provider_id in entries.items()}
         holders = {(provider_id, key): (provider_id, key.partition("/")[0]) for provider_id, key in claims}
         moved = {claim for claim, holder in holders.items() if holder not in locations and holder[1] in components}
         if moved:
@@ -189,7 +196,7 @@ class DeploymentRecordActivities:
         """Return one published port per component, preferably one that works here, and notes on those that don't."""
         ports = await load_published_ports(self._store, app, self._host)
         problems = await self._port_checker.explain_unreachable(app, ports)
-        worst_first = sorted(ports, key=lambda port: (port not in problems, port.host == self._host))
+        worst_first = sorted(ports, key=lambda port: (port not in problems, port.is_entry, port.host == self._host))
         best = {port.component: port for port in worst_first}
         selected = {port.component: best[port.component] for port in ports}
         return selected, [problems[port] for port in selected.values() if port in problems]

@@ -200,8 +200,19 @@ class InstanceActivities:
         if op_input.operation.until == "healthy":
             is_served = spec.component in spec.gateway_hosts
             admitted = await _with_listening_ports(provider, instance) if is_served else instance
+            await self._withdraw_superseded(spec, op_input.operation.supersedes)
             await self._gateways.get(provider.info.id).admit_endpoint(admitted)
         return instance
+
+    async def _withdraw_superseded(self, spec: InstanceSpec, provider_ids: Sequence[str]) -> None:
+        """Delete a component's endpoints on lost providers, which would get traffic again when those return.
+
+        The admission that follows applies both changes to the gateways together.
+        """
+        for provider_id in provider_ids:
+            for endpoint in await self._store.traffic.list_endpoints(spec.app, provider_id):
+                if endpoint.component == spec.component and endpoint.revision is not None:
+                    await self._store.traffic.delete_endpoint(endpoint.instance, provider_id)
 
 
 def _select_drain_timeout_s(spec: InstanceSpec | None, *, hold: bool) -> float:

@@ -32,6 +32,7 @@ from iarnet.models.placement import Placement
 from iarnet.models.plan import IrreversibleEffect, Operation, Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.workflow_io import ChangeRequest, SelectProvidersRequest
+from iarnet.monitoring.published_ports import is_host_reachable
 from iarnet.placement.capacity import allocatable_resources
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
@@ -85,7 +86,7 @@ class PlanningActivities:
         self._store = store
         self._providers = providers
         self._ports = ports
-        self._networking = NetworkPlanner(providers, ports)
+        self._networking = NetworkPlanner(providers, ports, partial(is_host_reachable, store, node))
         self._revisions = revisions
         self._owner = owner
         self._node = node
@@ -245,6 +246,7 @@ class PlanningActivities:
             operations=operations,
             kept=kept,
             placement=placement,
+            entry_providers=dict(network.request.entry_providers),
             notes=(
                 *target.notes,
                 *placed.notes,
@@ -291,6 +293,7 @@ class PlanningActivities:
         scope: set[str] | None,
     ) -> NetworkPlan:
         domains = await self._store.domains.list(prepare.request.app)
+        own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
         return await self._networking.plan(
             NetworkingRequest(
                 revision=revision,
@@ -302,6 +305,7 @@ class PlanningActivities:
                 public_urls=partial(https_urls_by_port, domains=domains, https_port=self._https_port),
                 dry_run=prepare.dry_run,
                 rolling_back=prepare.compensation,
+                controller_ids=[id for id in own if id not in prepare.request.avoid_providers],
             )
         )
 

@@ -35,6 +35,7 @@ from iarnet.models.reconciliation import (
 from iarnet.models.sharing import is_borrowed
 from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import ChangeRequest
+from iarnet.monitoring.published_ports import load_entry_providers
 from iarnet.planning.drift import CHANGING_STATUSES, StoreSnapshot, detect_drift
 from iarnet.providers.base import Provider, Providers
 from iarnet.secrets.base import SecretStore, app_secret_prefix
@@ -189,9 +190,19 @@ class ReconcileActivities:
             endpoints=endpoints,
             active=[state.info.id for state in states if state.status == "active"],
             providers={s.info.id for s in states} | {r.id for r in await store.providers.list_registrations()},
+            published=await self._list_published_apps(provider_id, {service.app for service in services}),
             secrets=secrets,
             apps_with_volumes=await self._apps_with_volumes() if secrets else (),
         )
+
+    async def _list_published_apps(self, provider_id: str, apps: Iterable[str]) -> set[str]:
+        """Return the applications among `apps` that have a component with this entry provider."""
+        store, found = self._store, set()
+        for app in apps:
+            entries = await load_entry_providers(store, app, await store.traffic.list_services(app))
+            if provider_id in entries.values():
+                found.add(app)
+        return found
 
     async def _apps(self) -> dict[str, App]:
         return {app.name: app for app in await self._store.apps.list()}

@@ -1,24 +1,25 @@
 """Planning of an application's networking on each of its providers, with one strategy per kind of networking.
 
 A provider that runs part of an application serves all of its components. Its gateway forwards the traffic for
-instances on other providers through tunnels.
+instances on other providers through tunnels. So does a provider that only publishes a component's ports.
 """
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Protocol
 
+from activities.prepare.entry_providers import EntryProviderSelector, IsReachable, unpublish_host_specific_ports
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.snapshot import AppStateSnapshot
-from iarnet.errors import ProviderRefused
+from iarnet.errors import PortTaken, ProviderRefused
 from iarnet.models.app import Revision
 from iarnet.models.component import Component
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort
 from iarnet.models.placement import Placement
-from iarnet.models.plan import KeptInstance, Operation
+from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation
 from iarnet.models.provider import NetworkingKind, ProviderCapabilities
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.gateway_ports import (
@@ -35,6 +36,9 @@ from iarnet.planning.route_resolution import broken_route_notes
 from iarnet.providers.base import Providers
 from iarnet.providers.capabilities import require_host_ports
 
+HostPortsByProvider = Mapping[str, Mapping[str, int]]
+"""The host port for each ledger key, by provider ID."""
+
 
 @dataclass(frozen=True)
 class NetworkingRequest:
@@ -45,6 +49,8 @@ class NetworkingRequest:
         owner: The installation's owner label.
         public_urls: Returns a component's HTTPS URLs by port.
         dry_run: Choose host ports without claiming them.
+        controller_ids: This node's own providers, which may publish the ports of components that run elsewhere.
+        entry_providers: The provider whose host is each component's address. The planner sets it.
     """
 
     revision: Revision
@@ -56,11 +62,17 @@ class NetworkingRequest:
     public_urls: Callable[[Component], Mapping[int, str]] | None = None
     dry_run: bool = False
     rolling_back: bool = False
+    controller_ids: Sequence[str] = ()
+    entry_providers: Mapping[str, str] = field(default_factory=dict)
 
     @cached_property
     def components_by_provider(self) -> dict[str, set[str]]:
-        """The components on each provider after the change, including those outside its scope."""
-        found = {id: {*self.placement.list_components(id)} for id in self.placement.provider_ids}
+        """The components on each provider after the change, including those outside its scope.
+
+        An entry provider is listed even if nothing runs on it.
+        """
+        found: dict[str, set[str]] = {id: set() for id in self.entry_providers.values()}
+        found |= {id: {*self.placement.list_components(id)} for id in self.placement.provider_ids}
         unfinished, active = {spec.name for spec in self.snapshot.specs}, self.snapshot.active
         untouched = [i for i in self.snapshot.actual if i.name in unfinished and not self.includes(i.component)]
         # An instance on a lost provider stays on record after it was replaced.
@@ -72,8 +84,13 @@ class NetworkingRequest:
 
     @property
     def is_split(self) -> bool:
-        """Whether the application runs on several providers after the change."""
+        """Whether the application is served on several providers after the change."""
         return len(self.components_by_provider) > 1
+
+    @property
+    def forwarded(self) -> dict[str, str]:
+        """The entry providers that run no replica of their component, by component."""
+        return {name: id for name, id in self.entry_providers.items() if name not in self.components_by_provider[id]}
 
     def includes(self, component: str) -> bool:
         """Return whether the change deploys the component."""
@@ -84,13 +101,22 @@ class NetworkingRequest:
         return self.snapshot.states[provider_id].info.capabilities
 
     def build_specs(
-        self, provider_id: str, component: Component, host_ports: Mapping[str, int], served: Mapping[str, int]
+        self,
+        provider_id: str,
+        component: Component,
+        host_ports: HostPortsByProvider,
+        served: Mapping[str, int],
     ) -> list[InstanceSpec]:
-        """Build the specs of the component's replicas on one provider, as `build_instance_specs` does."""
-        info = self.snapshot.states[provider_id].info
+        """Build the specs of the component's replicas on one provider, as `build_instance_specs` does.
+
+        A gateway binds the host ports of a served component, so its specs use them only for public URLs, which name
+        the entry provider.
+        """
+        entry = self.entry_providers.get(component.name, provider_id) if component.name in served else provider_id
+        info = self.snapshot.states[entry].info
         host = "localhost" if info.origin == "internal" else info.host
         specs = build_instance_specs(
-            self.revision, component, host_ports, self.owner, self.epoch, served, self.public_urls, host
+            self.revision, component, host_ports[entry], self.owner, self.epoch, served, self.public_urls, host
         )
         return [spec for spec in specs if self.placement.get_provider_id(spec.component, spec.replica) == provider_id]
 
@@ -107,11 +133,20 @@ class ProviderNetworkPlan:
 class Networking(Protocol):
     """A way in which the instances on a provider reach each other and are published."""
 
-    async def plan(self, request: NetworkingRequest, provider_id: str) -> ProviderNetworkPlan:
-        """Plan the application's networking on one provider.
+    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+        """Claim the host ports on one provider, and return them by ledger key, with notes for the user.
 
         Raises:
             PortTaken: A required host port is in use.
+        """
+        ...
+
+    async def plan(
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
+    ) -> ProviderNetworkPlan:
+        """Plan the application's networking on one provider, given the host ports on each provider.
+
+        Raises:
             ProviderRefused: The provider cannot reach a component, or cannot make it reachable.
         """
         ...
@@ -164,7 +199,8 @@ class NetworkPlan:
 class NetworkPlanner:
     """Plans an application's networking, with the strategy for each provider's kind of networking."""
 
-    def __init__(self, providers: Providers, ports: HostPortAllocator) -> None:
+    def __init__(self, providers: Providers, ports: HostPortAllocator, is_reachable: IsReachable) -> None:
+        self._is_reachable = is_reachable
         self._strategies: dict[NetworkingKind, Networking] = {
             "gateway": GatewayNetworking(providers, ports),
             "direct": DirectNetworking(providers, ports),
@@ -177,13 +213,37 @@ class NetworkPlanner:
             PortTaken: A required host port is in use.
             ProviderRefused: The application is split, and its components could not reach each other.
         """
+        selector = EntryProviderSelector(
+            request.snapshot, request.components_by_provider, request.controller_ids, self._is_reachable
+        )
+        entries = await selector.select(request.revision.components, request.scope)
+        request = replace(request, entry_providers=entries)
+        try:
+            return await self._plan(request)
+        except (PortTaken, ProviderRefused) as error:
+            if not (forwarded := request.forwarded):
+                raise
+            # A better address is no reason to refuse a deployment, and certainly not a failover.
+            entries = {name: id for name, id in entries.items() if name not in forwarded}
+            plan = await self._plan(replace(request, entry_providers=entries))
+            notes = (
+                f"{WARNING_PREFIX}{name} is not published on {id}: {error.message}" for name, id in forwarded.items()
+            )
+            return replace(plan, notes=(*plan.notes, *notes))
+
+    async def _plan(self, request: NetworkingRequest) -> NetworkPlan:
         _require_tunnels(request)
-        plans = {
-            id: await self._strategies[request.get_capabilities(id).networking].plan(request, id)
-            for id in request.components_by_provider
+        strategies = {
+            id: self._strategies[request.get_capabilities(id).networking] for id in request.components_by_provider
         }
+        host_ports: dict[str, dict[str, int]] = {}
+        notes: list[str] = []
+        for id, strategy in strategies.items():
+            host_ports[id], port_notes = await strategy.allocate_ports(request, id)
+            notes += port_notes
+        plans = {id: await strategy.plan(request, id, host_ports) for id, strategy in strategies.items()}
         stale: set[str] = set()
-        notes = [note for plan in plans.values() for note in plan.notes]
+        notes += [note for plan in plans.values() for note in plan.notes]
         for id, plan in plans.items():
             running = _list_running_specs(request.snapshot, id)
             stale |= find_components_with_stale_addresses(running, plan.specs, request.revision.components)
@@ -205,22 +265,34 @@ class _HostNetworking(ABC):
         self._providers = providers
         self._ports = ports
 
-    async def plan(self, request: NetworkingRequest, provider_id: str) -> ProviderNetworkPlan:
-        """Allocate host ports for the components placed here, and assign the service addresses."""
-        placed = request.placement.list_components(provider_id)
-        components = [
-            self._ports.policy.resolve_addresses(c) for c in request.revision.components if c.name in placed
-        ]
-        host_ports, port_notes = await self._allocate_host_ports(request, provider_id, components)
+    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+        """Claim host ports for the components that are placed here or have their entry here."""
+        app, snapshot = request.revision.app, request.snapshot
+        if provider_id not in snapshot.active:
+            claims = await self._ports.list_claims(app)
+            return {key: port for (holder, key), (port, _) in claims.items() if holder == provider_id}, []
+        return await self._ports.allocate(
+            app,
+            self._list_published(request, provider_id),
+            self._providers.get(provider_id),
+            snapshot.host_ports(provider_id),
+            request.dry_run,
+            snapshot.untouched_components(request.scope),
+        )
+
+    async def plan(
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
+    ) -> ProviderNetworkPlan:
+        """Assign the service addresses, and build the specs of the instances placed here."""
+        components, own_ports = self._list_published(request, provider_id), host_ports[provider_id]
         proxied = self._select_proxied(request, provider_id, components, host_ports)
-        ports, gateway_notes = await self._diff_ports(request, provider_id, proxied, host_ports)
+        ports, gateway_notes = await self._diff_ports(request, provider_id, proxied, own_ports)
         served = {port.component: port.address_index for port in ports.after}
         return ProviderNetworkPlan(
             specs=tuple(spec for c in components for spec in request.build_specs(provider_id, c, host_ports, served)),
             ports=ports,
             notes=(
-                *port_notes,
-                *data_exposure_warnings(components, host_ports),
+                *data_exposure_warnings(components, own_ports),
                 *gateway_notes,
                 *broken_route_notes(request.snapshot.routes, ports.before, ports.after),
             ),
@@ -228,25 +300,23 @@ class _HostNetworking(ABC):
 
     @abstractmethod
     def _select_proxied(
-        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+        self,
+        request: NetworkingRequest,
+        provider_id: str,
+        placed: Sequence[Component],
+        host_ports: HostPortsByProvider,
     ) -> list[Component]:
         """Return the components to put behind the provider's gateway."""
 
-    async def _allocate_host_ports(
-        self, request: NetworkingRequest, provider_id: str, components: Sequence[Component]
-    ) -> tuple[dict[str, int], list[str]]:
-        app, snapshot = request.revision.app, request.snapshot
-        if provider_id not in snapshot.active:
-            claims = await self._ports.list_claims(app)
-            return {key: port for (holder, key), (port, _) in claims.items() if holder == provider_id}, []
-        return await self._ports.allocate(
-            app,
-            components,
-            self._providers.get(provider_id),
-            snapshot.host_ports(provider_id),
-            request.dry_run,
-            snapshot.untouched_components(request.scope),
-        )
+    def _list_published(self, request: NetworkingRequest, provider_id: str) -> list[Component]:
+        """Return the change's components that are placed here or have their entry here, with their host addresses."""
+        placed = request.placement.list_components(provider_id)
+        forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
+        return [
+            self._ports.policy.resolve_addresses(c if c.name in placed else unpublish_host_specific_ports(c))
+            for c in request.revision.components
+            if c.name in placed or c.name in forwarded
+        ]
 
     async def _diff_ports(
         self,
@@ -284,11 +354,15 @@ class GatewayNetworking(_HostNetworking):
     """Names resolve to the service addresses of the provider's gateway, which also binds the host ports."""
 
     def _select_proxied(
-        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+        self,
+        request: NetworkingRequest,
+        provider_id: str,
+        placed: Sequence[Component],
+        host_ports: HostPortsByProvider,
     ) -> list[Component]:
         if request.is_split:
             served = {port.component for port in request.snapshot.served_ports(provider_id)}
-            local = request.components_by_provider[provider_id]
+            local = {*request.components_by_provider[provider_id], *(c.name for c in placed)}
             remote = (c for c in request.revision.components if c.name not in local)
             return [*placed, *(c for c in remote if request.includes(c.name) or c.name not in served)]
         if not request.rolling_back:
@@ -306,7 +380,11 @@ class DirectNetworking(_HostNetworking):
     """The platform resolves names to instances, and the first replica of a component binds its host ports."""
 
     def _select_proxied(
-        self, request: NetworkingRequest, provider_id: str, placed: Sequence[Component], host_ports: Mapping[str, int]
+        self,
+        request: NetworkingRequest,
+        provider_id: str,
+        placed: Sequence[Component],
+        host_ports: HostPortsByProvider,
     ) -> list[Component]:
         # A rollback does not replace the instances that ran before the provider lost its gateway.
         return [c for c in placed if request.rolling_back and _runs_proxied(request, provider_id, c, host_ports)]
@@ -355,7 +433,7 @@ def _split_error(request: NetworkingRequest, provider_id: str, reason: str, comp
 
 
 def _runs_proxied(
-    request: NetworkingRequest, provider_id: str, component: Component, host_ports: Mapping[str, int]
+    request: NetworkingRequest, provider_id: str, component: Component, host_ports: HostPortsByProvider
 ) -> bool:
     is_served = any(port.component == component.name for port in request.snapshot.served_ports(provider_id))
     return is_served and _runs_unchanged(request, provider_id, component, host_ports, {component.name: 0})
@@ -365,7 +443,7 @@ def _runs_unchanged(
     request: NetworkingRequest,
     provider_id: str,
     component: Component,
-    host_ports: Mapping[str, int],
+    host_ports: HostPortsByProvider,
     served: Mapping[str, int],
 ) -> bool:
     """Check whether each of the component's specs has a matching running instance, from any revision."""

@@ -1,8 +1,8 @@
 """Snapshot of an application's actual state, taken before planning."""
 
 import asyncio
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from iarnet.models.app import Revision
 from iarnet.models.instance import Instance, InstanceSpec
@@ -10,6 +10,7 @@ from iarnet.models.lease import HostPort
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
+from iarnet.monitoring.published_ports import load_entry_providers
 from iarnet.providers.base import Provider, Providers
 from iarnet.store.base import Store
 
@@ -34,6 +35,7 @@ class AppStateSnapshot:
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
         used: IDs of the providers that may have something of the application. No other provider is asked.
+        entry_providers: The entry provider of each published component after the last successful change.
     """
 
     states: dict[str, ProviderState]
@@ -47,6 +49,7 @@ class AppStateSnapshot:
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
     used: frozenset[str] = frozenset()
+    entry_providers: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def active(self) -> set[str]:
@@ -115,6 +118,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
+        entry_providers=await load_entry_providers(store, name, services),
     )
 
 

@@ -1,7 +1,7 @@
 """Read models of applications: desired state, running instances and addresses."""
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Literal, NamedTuple
 
 from pydantic import Field
@@ -22,6 +22,7 @@ from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import RecentTraffic, Service
 from iarnet.models.variables import get_app_variables
+from iarnet.monitoring.published_ports import load_entry_providers, select_published_services
 from iarnet.monitoring.waiting_components import load_waiting_components
 from iarnet.planning.failover import WaitingComponent
 from iarnet.store.base import Store
@@ -105,6 +106,7 @@ class AppRecords:
     instances: list[Instance]
     services: list[Service]
     hosts: dict[str, str]
+    entry_providers: dict[str, str] = field(default_factory=dict)
     waiting: tuple[WaitingComponent, ...] = ()
 
 
@@ -135,6 +137,7 @@ async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str
     deployments = await store.deployments.list(app.name, limit=1)
     revision = await load_current_revision(store, app)
     instances = [i for i in await store.instances.list(app=app.name) if i.state != "removed"]
+    services = await store.traffic.list_services(app.name)
     return AppRecords(
         app=app,
         revision=revision,
@@ -142,7 +145,8 @@ async def load_app_records(store: Store, app: App, provider_hosts: dict[str, str
         analysis=await find_latest_analysis(store, app),
         deployment=deployments[0] if deployments else None,
         instances=instances,
-        services=await store.traffic.list_services(app.name),
+        services=services,
+        entry_providers=await load_entry_providers(store, app.name, services),
         hosts=provider_hosts,
         waiting=tuple(await load_waiting_components(store, app.name, app.revision))
         if app.status == "degraded"
@@ -271,12 +275,13 @@ def _direct_addresses(instance: Instance, component: Component, hosts: dict[str,
 
 
 def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> list[_PublishedUrl]:
-    """Return the URLs that the gateway publishes for running instances."""
+    """Return the URLs that the gateway publishes for running instances, those of the entry provider first."""
     running = {(i.component, i.provider_id) for i in own if i.state == "running"}
+    entries = {(component, records.entry_providers.get(component)) for component, _ in running}
     return [
         _build_url(records.hosts.get(s.provider_id), s.host_ip, s.host_port, s.protocol)
-        for s in records.services
-        if s.host_port and (s.component, s.provider_id) in running
+        for s in select_published_services(records.services, own, records.entry_providers)
+        if s.host_port and (s.component, s.provider_id) in running | entries
     ]
 
 

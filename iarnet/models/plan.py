@@ -38,7 +38,8 @@ class Operation(Value):
     - `serve` makes the gateway listen on `serves` and route to the instances in `admits`, on a network sized for
       `network_size` instances.
     - `deploy` creates or adopts an instance and waits for the condition `until`.
-    - `ready` waits for an instance that is already deployed.
+    - `ready` waits for an instance that is already deployed. Either withdraws the component's endpoints on the
+      unreachable providers in `supersedes` when it admits the instance.
     - `commit` is a barrier: everything new is deployed before it, and what it replaces is removed after it.
     - `remove` removes an instance. With `hold`, its requests wait for the replacement.
     - `release` removes the app's network from a provider, along with the volumes in `volumes`.
@@ -56,6 +57,7 @@ class Operation(Value):
     until: DependencyCondition = "healthy"
     serves: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
+    supersedes: tuple[str, ...] = ()
     network_size: int = 0
     hold: bool = False
     volumes: tuple[str, ...] = ()
@@ -89,7 +91,8 @@ class Plan(Value):
 
     `notes` are for the user to review first. `irreversible_effects` would remain after a rollback. Each entry of
     `batches` lists operations that run in a single activity. `commit` is the revision's Git commit. A preview also
-    has the `warnings` of that commit's analysis.
+    has the `warnings` of that commit's analysis. `entry_providers` names, for each published component, the provider
+    whose host is its address.
     """
 
     app: AppName
@@ -100,6 +103,7 @@ class Plan(Value):
     operations: tuple[Operation, ...] = ()
     kept: tuple[KeptInstance, ...] = ()
     placement: Placement = Placement()
+    entry_providers: dict[str, str] = {}
     notes: tuple[str, ...] = ()
     warnings: tuple[AnalysisWarning, ...] = ()
     irreversible_effects: tuple[IrreversibleEffect, ...] = ()

@@ -9,6 +9,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.traffic import HTTP_PROTOCOLS, Service
+from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.store.base import Store
 
 _CONNECT_TIMEOUT_S = 1.5
@@ -16,7 +17,10 @@ _SUCCESS_TTL_S, _FAILURE_TTL_S = 60.0, 10.0
 
 
 class PublishedPort(NamedTuple):
-    """A host port of a component. `host` names the provider's machine, unless the port is limited to `host_ip`."""
+    """A host port of a component. `host` names the provider's machine, unless the port is limited to `host_ip`.
+
+    `is_entry` marks the ports on the component's entry provider.
+    """
 
     component: str
     provider: ProviderInfo | None
@@ -24,6 +28,7 @@ class PublishedPort(NamedTuple):
     host: str
     host_ip: str | None
     port: int
+    is_entry: bool = False
 
     def __hash__(self) -> int:
         # The provider's description has labels, so it is not hashable.
@@ -73,28 +78,80 @@ class PublishedPortChecker:
         self._results = {address: result for address, result in self._results.items() if now < result[0]}
         if known := self._results.get(port.address):
             return known[1]
-        try:
-            async with asyncio.timeout(_CONNECT_TIMEOUT_S):
-                (await asyncio.open_connection(port.host, port.port))[1].close()
-        except (OSError, ValueError):  # includes the timeout
-            self._results[port.address] = (now + _FAILURE_TTL_S, False)
-            return False
-        self._results[port.address] = (now + _SUCCESS_TTL_S, True)
+        is_open = await _can_connect(port.host, port.port)
+        self._results[port.address] = (now + (_SUCCESS_TTL_S if is_open else _FAILURE_TTL_S), is_open)
+        return is_open
+
+
+async def is_host_reachable(store: Store, node: str, provider: ProviderInfo) -> bool:
+    """Return whether the node named `node` can connect to a provider's host. Takes up to 1.5 s.
+
+    No port is published yet when this matters, so a peer's advertised address is tried in its place. The node
+    already connects to the hosts of all other providers.
+    """
+    if not provider.node_id:
         return True
+    peers = await store.peers.list_peers(node)
+    address = next((peer.info.address for peer in peers if peer.info.id == provider.node_id), "")
+    host, _, port = address.rpartition(":")
+    return port.isdecimal() and await _can_connect(host.strip("[]"), int(port))
+
+
+async def load_entry_providers(store: Store, app: str, services: Iterable[Service]) -> dict[str, str]:
+    """Return the entry provider of each published component, as the last successful change has recorded it.
+
+    The result is empty if all of the application's `services` are on the local provider, which leaves no choice.
+    """
+    if all(service.provider_id == LOCAL_PROVIDER_ID for service in services):
+        return {}
+    epoch = await store.deployments.get_last_successful_epoch(app)
+    if not epoch or not (latest := await store.deployments.list(app, limit=1)):
+        return {}
+    # Every change takes a new epoch. One more allows for a change that has begun in the meantime.
+    recent = await store.deployments.list(app, limit=max(latest[0].epoch - epoch, 0) + 2)
+    id = next((deployment.id for deployment in recent if deployment.epoch == epoch), None)
+    plan = await store.deployments.get_plan(id) if id else None
+    return plan.entry_providers if plan else {}
 
 
 async def load_published_ports(store: Store, app: str, local_host: str = "localhost") -> list[PublishedPort]:
     """Return the host ports of an application's instances and of the gateways in front of them.
 
-    Ports on lost providers are omitted if their component has others.
+    Ports on lost providers are omitted if their component has others. See also `select_published_services`.
     """
     instances, services = await store.instances.list(app=app), await store.traffic.list_services(app)
     states = await store.providers.list_states()
+    entries = await load_entry_providers(store, app, services)
+    services = select_published_services(services, instances, entries)
     ports = _list_ports(instances, services, {state.info.id: state.info for state in states}, local_host)
+    ports = [p._replace(is_entry=bool(p.provider and p.provider.id == entries.get(p.component))) for p in ports]
     lost = {state.info.id for state in states if state.status == "unreachable"}
     available = [port for port in ports if not (port.provider and port.provider.id in lost)]
     components = {port.component for port in available}
     return [port for port in ports if port in available or port.component not in components]
+
+
+def select_published_services(
+    services: Iterable[Service], instances: Iterable[Instance], entry_providers: Mapping[str, str]
+) -> list[Service]:
+    """Return the services whose host ports users are told about, those of the entry providers first.
+
+    A port that an entry provider forwards is omitted elsewhere, because it may have only a private address there.
+    """
+    published = [service for service in services if service.host_port]
+    entries = [service for service in published if entry_providers.get(service.component) == service.provider_id]
+    locations = {(instance.component, instance.provider_id) for instance in instances}
+    forwarded = {service.name for service in entries if (service.component, service.provider_id) not in locations}
+    return [*entries, *(service for service in published if service not in entries and service.name not in forwarded)]
+
+
+async def _can_connect(host: str, port: int) -> bool:
+    try:
+        async with asyncio.timeout(_CONNECT_TIMEOUT_S):
+            (await asyncio.open_connection(host, port))[1].close()
+    except (OSError, ValueError, OverflowError):  # includes the timeout
+        return False
+    return True
 
 
 def _list_ports(

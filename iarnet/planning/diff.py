@@ -264,6 +264,7 @@ def _deploy_operations(
     conflicting = [i for i in old if _conflicts_with(i, desired)]
     goal: DependencyCondition = "completed" if spec.kind == "job" else "healthy"
     early = any(e.to == spec.component and e.condition == "started" for e in edges)
+    lost = {i.provider_id for i in state.actual if i.component == spec.component} & {*state.unreachable}
     deploy = Operation(
         id=_deploy_id(spec),
         kind="deploy",
@@ -272,6 +273,7 @@ def _deploy_operations(
         instance=spec.name,
         spec=spec,
         until="started" if early else goal,
+        supersedes=tuple(sorted(lost)),
         after=(*_prerequisites(desired, new, edges), *(_remove_id(i) for i in conflicting)),
         reason=_deploy_reason(desired, old, state),
     )

@@ -14,6 +14,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.reconciliation import DriftFinding, ManagedResource
 from iarnet.models.traffic import Endpoint, Service
+from iarnet.planning.failover import has_successor
 
 _DEPLOYED_STATUSES = ("running", "degraded", "failed")
 CHANGING_STATUSES = ("deploying", "stopping", "deleting")
@@ -36,6 +37,7 @@ class StoreSnapshot:
         ports: The application that has claimed each host port.
         active: IDs of the reachable providers.
         providers: IDs of all providers.
+        published: Applications with a component whose entry provider is this one.
         secrets: Applications that have generated secrets.
         apps_with_volumes: Applications with volumes on any provider, or None if that cannot be determined now.
     """
@@ -52,6 +54,7 @@ class StoreSnapshot:
     endpoints: Sequence[Endpoint] = ()
     active: Collection[str] = ()
     providers: Collection[str] = ()
+    published: Collection[str] = ()
     secrets: Collection[str] = ()
     apps_with_volumes: Collection[str] | None = None
 
@@ -224,7 +227,10 @@ def _traffic_findings(stored: StoreSnapshot, instances: Iterable[Instance]) -> I
         wanted = (
             instance.state == "running" and instance.name in stored.local_rows and stored.should_run(instance.app)
         )
-        if wanted and (instance.app, instance.component) in proxied and instance.name not in routed:
+        if not wanted or (instance.app, instance.component) not in proxied or instance.name in routed:
+            continue
+        # An instance that was replaced while this provider was lost must not share traffic with its successor.
+        if not has_successor(stored.local_rows[instance.name], [r for r in stored.rows if r.app == instance.app]):
             yield _finding("endpoint", instance.name, instance.app, "admit", "running, but receives no traffic")
 
 
@@ -233,7 +239,7 @@ def _unused_listener_reason(stored: StoreSnapshot, app: str) -> str:
     found = stored.apps.get(app)
     if found is None or found.status == "stopped":
         return f"{app} {'is stopped' if found else 'was deleted'}"
-    if app in stored.apps_here:
+    if app in stored.apps_here or (app in stored.published and app in stored.apps_with_rows):
         return ""
     if not stored.should_run(app):
         return f"{app} is not running"

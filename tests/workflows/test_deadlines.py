@@ -51,7 +51,7 @@ CALLS_WITHOUT_TIMEOUT = {
     ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
     ("iarnet/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",
     ("iarnet/gateway/tunnels/relays.py", "_has_key"): "runs inside a timeout block",
-    ("iarnet/monitoring/published_ports.py", "_accepts_connections"): "runs inside a timeout block",
+    ("iarnet/monitoring/published_ports.py", "_can_connect"): "runs inside a timeout block",
     ("iarnet/network/transport/channels.py", "open_channel"): "calls and handshakes use `gossip.timeout_s`",
     ("iarnet/network/transport/relay.py", "_accept_through"): "connects to a local socket of this process",
     ("iarnet/providers/docker/exec_stream.py", "_connect"): "the caller sets a timeout",

@@ -1,7 +1,7 @@
 """Planning of an application's networking on one provider and across several."""
 
 import random
-from collections.abc import AsyncIterator, Collection, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -13,12 +13,12 @@ from activities.prepare.network_plan import NetworkingRequest, NetworkPlanner
 from activities.prepare.snapshot import AppStateSnapshot
 from iarnet.errors import ProviderRefused
 from iarnet.models.app import Revision
-from iarnet.models.component import Component, Port, Volume
+from iarnet.models.component import Component, EnvVar, Port, Volume
 from iarnet.models.edge import Edge
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.placement import Placement, ProviderAssignment
 from iarnet.models.plan import Operation
-from iarnet.models.provider import ProviderHealth, ProviderState
+from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import Route, RouteBackend, ServedPort, Service
 from iarnet.planning.diff import DesiredInstance, InstanceDiffInput, diff_instances
@@ -52,6 +52,9 @@ class World:
         self.served: dict[str, tuple[ServedPort, ...]] = {}
         self.routes: tuple[Route, ...] = ()
         self.lost: set[str] = set()
+        self.behind_nat: set[str] = set()
+        self.controller_ids: tuple[str, ...] = ()
+        self.entries: Mapping[str, str] = {}
         self.notes: tuple[str, ...] = ()
         self.specs: dict[str, InstanceSpec] = {}
         self._admitted: set[str] = set()
@@ -62,7 +65,12 @@ class World:
         for id, provider in self.providers.items():
             self.set_capabilities(id, gateway=True, tunnels=True)
             registry.add(provider)
-        self._planner = NetworkPlanner(registry, HostPortAllocator(store.ledger, range(20_000, 20_010)))
+        self._planner = NetworkPlanner(
+            registry, HostPortAllocator(store.ledger, range(20_000, 20_010)), self._is_reachable
+        )
+
+    async def _is_reachable(self, provider: ProviderInfo) -> bool:
+        return provider.id not in self.behind_nat
 
     def set_capabilities(self, id: str, **values: Any) -> None:
         info = self.providers[id].info
@@ -118,6 +126,7 @@ class World:
                 None,
                 False,
                 rolling_back,
+                self.controller_ids,
             )
         )
         diff = InstanceDiffInput(
@@ -131,7 +140,7 @@ class World:
             last_successful_epoch=snapshot.last_successful_epoch,
         )
         operations = network.add_operations(*diff_instances(diff))
-        self.notes = network.notes
+        self.notes, self.entries = network.notes, network.request.entry_providers
         for op in filter_in_dependency_order(operations, lambda op: True):
             await self._execute(op)
         return {op.id: op for op in operations}
@@ -180,6 +189,7 @@ class World:
             admitted=frozenset(self._admitted),
             routes=self.routes,
             specs=tuple(self.specs.values()),
+            entry_providers=self.entries,
         )
 
 
@@ -375,3 +385,75 @@ async def test_random_moves_and_port_handovers_converge(world: World, seed: int)
                 assert resolved.items() <= indexes.items()
                 assert {*names} <= {*resolved, *local}
         assert await world.deploy(*placed, edges=edges) == {}
+
+
+SITE = WEB.model_copy(update={"env": (EnvVar(name="APP_URL", value="http://localhost:8080"),)})
+
+
+@pytest.fixture
+def nat(world: World) -> World:
+    """Make `p` the controller's provider, and `q` and `r` those of peers. `q` is behind NAT."""
+    world.controller_ids, world.behind_nat = ("p",), {"q"}
+    for id in "qr":
+        info = world.providers[id].info
+        world.providers[id].info = info.model_copy(update={"origin": "discovered", "host": f"host-{id}"})
+    return world
+
+
+def list_public_urls(world: World) -> set[str | None]:
+    """Return the values of `APP_URL` on the providers that are not lost."""
+    running = (i.name for id, each in world.providers.items() if id not in world.lost for _, i in each.snapshot())
+    return {variable.value for name in running for variable in world.specs[name].env}
+
+
+async def test_controller_publishes_a_component_behind_nat_until_it_is_moved(nat: World) -> None:
+    await nat.deploy((SITE, "q"), (DB, "q"))
+    assert nat.list_served("p") == {"web": 20000, "db": None}
+    assert list_public_urls(nat) == {"http://localhost:20000"}
+    assert await nat.deploy((SITE, "q"), (DB, "q")) == {}
+    assert await nat.deploy((SITE, "q"), (DB, "q"), scope={"db"}) == {}
+
+    plan = await nat.deploy((SITE, "r"), (DB, "q"))
+    assert (nat.list_served("p"), "release.p" in plan) == ({}, True)
+    assert list_public_urls(nat) == {"http://host-r:20000"}
+
+
+async def test_address_outlives_a_failover_and_the_return_of_the_lost_provider(nat: World) -> None:
+    await nat.deploy((SITE, "q"))
+    nat.lose("q")
+    plan = await nat.deploy((SITE, "r"))
+    assert plan["deploy.web.0"].supersedes == ("q",)
+    assert (nat.list_served("p"), list_public_urls(nat)) == ({"web": 20000}, {"http://localhost:20000"})
+
+    nat.lost.clear()
+    nat.providers["q"].reconnect()
+    assert list_deployed(await nat.deploy((SITE, "r"))) == set()
+    assert (nat.list_served("p"), nat.list_served("q")) == ({"web": 20000}, {})
+
+
+async def test_replicas_share_the_address_of_a_reachable_one(nat: World) -> None:
+    await nat.deploy((SITE, "qr"))
+    assert (nat.list_served("p"), list_public_urls(nat)) == ({}, {"http://host-r:20000"})
+
+
+async def test_another_participant_publishes_for_a_controller_without_an_engine(nat: World) -> None:
+    nat.controller_ids = ()
+    await nat.deploy((SITE, "q"), (DB, "r"))
+    assert (nat.list_served("r"), list_public_urls(nat)) == ({"web": 20000, "db": None}, {"http://host-r:20000"})
+
+    await nat.deploy((SITE, "q"), (DB, "q"))
+    assert (nat.list_served("r"), list_public_urls(nat)) == ({}, {"http://host-q:20000"})
+
+
+async def test_port_that_names_a_host_address_is_not_published_elsewhere(nat: World) -> None:
+    debug = Port(port=9229, publish="auto", host_ip="127.0.0.1")
+    await nat.deploy((SITE.model_copy(update={"ports": (*SITE.ports, debug)}), "q"))
+    assert {port.port: port.host_port for port in nat.served["p"]} == {8080: 20000, 9229: None}
+
+
+async def test_component_is_deployed_with_a_warning_if_its_entry_provider_cannot_publish_it(nat: World) -> None:
+    await nat.store.ledger.claim_port("p", "other", "web/80/tcp", (20005, "tcp"))
+    exact = SITE.model_copy(update={"ports": (Port(port=8080, publish="exact", host_port=20005),)})
+    await nat.deploy((exact, "q"))
+    assert (nat.list_served("p"), nat.list_served("q"), nat.entries) == ({}, {"web": 20005}, {})
+    assert any("web is not published on p: Port 20005" in note for note in nat.notes)

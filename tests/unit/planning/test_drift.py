@@ -344,3 +344,15 @@ def test_invariants_hold_for_any_drift(
         if finding.kind == "volume" and finding.action == "remove":
             assert remove_volumes
             assert finding.app not in snapshot.apps
+
+
+def test_replaced_instance_is_not_admitted_when_its_provider_returns() -> None:
+    successor = instance(revision=2, provider_id=OTHER, epoch=2)
+    stored = store_snapshot(app(), rows=[WEB, successor], services=[service()], active={LOCAL, OTHER})
+    assert summarize(detect_drift(stored, [resource_for(WEB)])) == [("heal", "instance", WEB.name)]
+
+
+@pytest.mark.parametrize(("published", "expected"), [({"shop"}, []), ((), [("close", "service", "shop")])])
+def test_only_an_entry_provider_keeps_listeners_without_instances(published: set[str], expected: list[Any]) -> None:
+    stored = store_snapshot(app(), rows=[instance(provider_id=OTHER)], services=[service()], published=published)
+    assert summarize(detect_drift(stored, [network()])) == expected
