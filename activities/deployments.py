@@ -195,7 +195,7 @@ class DeploymentRecordActivities:
     async def _select_addresses(self, app: str) -> tuple[dict[str, PublishedPort], list[str]]:
         """Return one published port per component, preferably one that works here, and notes on those that don't."""
         ports = await load_published_ports(self._store, app, self._host)
-        problems = await self._port_checker.explain_unreachable(app, ports)
+        problems = await self._port_checker.explain_unreachable(app, ports, self._gateway)
         worst_first = sorted(ports, key=lambda port: (port not in problems, port.is_entry, port.host == self._host))
         best = {port.component: port for port in worst_first}
         selected = {port.component: best[port.component] for port in ports}

@@ -44,7 +44,7 @@ async def _check_addresses(context: ApiContext, app: AppView) -> AppView:
     if not app.addresses:
         return app
     ports = await load_published_ports(context.store, app.name)
-    problems = await context.port_checker.explain_unreachable(app.name, ports)
+    problems = await context.port_checker.explain_unreachable(app.name, ports, context.gateway)
     failing = tuple(f"://{port.address}" for port in problems)
     components = tuple(
         c.model_copy(update={"addresses": tuple(sorted(c.addresses, key=lambda url: url.endswith(failing)))})

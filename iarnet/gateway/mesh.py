@@ -12,6 +12,7 @@ from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError, NotFo
 from iarnet.gateway.base import Gateway, GatewayRelays
 from iarnet.gateway.endpoint_waits import EndpointWaiter
 from iarnet.models.app_traffic import AppMesh, imported_name
+from iarnet.models.plan import Plan
 from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Endpoint
 from iarnet.models.tunnels import AppTunnels, Participant, TunnelGateway
@@ -277,22 +278,32 @@ class GatewayMesh:
         if not await self._is_imported(endpoint, provider_id):
             return
         waiter = EndpointWaiter(gateway.endpoint_loads, outlasts_outage=False)
-        is_vacated = await self._is_being_vacated(endpoint.app, provider_id)
+        plan = await self._get_latest_plan(endpoint.app)
+        # Moving an app off a provider must be possible without a tunnel.
+        is_vacated = plan is not None and _is_vacated(plan, provider_id)
         within_s = _VACATED_HEALTH_TIMEOUT_S if is_vacated else _HEALTH_TIMEOUT_S
         try:
             await waiter.wait_until_healthy(_as_imported(endpoint), lambda: True, within_s)
         except GatewayUnavailable:
             return
         except TimeoutError:
-            if not is_vacated and await self._is_imported(endpoint, provider_id):
+            if is_vacated or (plan and await self._only_publishes(plan, provider_id)):
+                return
+            if await self._is_imported(endpoint, provider_id):
                 raise await self._unreachable_error(endpoint, provider_id) from None
 
-    async def _is_being_vacated(self, app: str, provider_id: str) -> bool:
-        """Return whether the latest change moves the app off a provider, which must be possible without a tunnel."""
-        for deployment in await self._store.deployments.list(app, limit=1):
-            if plan := await self._store.deployments.get_plan(deployment.id):
-                return any(each.kind == "release" and each.provider_id == provider_id for each in plan.operations)
-        return False
+    async def _get_latest_plan(self, app: str) -> Plan | None:
+        latest = await self._store.deployments.list(app, limit=1)
+        return await self._store.deployments.get_plan(latest[0].id) if latest else None
+
+    async def _only_publishes(self, plan: Plan, provider_id: str) -> bool:
+        """Return whether a provider takes part only to forward published ports.
+
+        The user did not ask for that, so a tunnel that does not work is reported as a warning instead.
+        """
+        running = {*plan.placement.provider_ids, *(each.provider_id for each in plan.kept)}
+        is_entry = provider_id in plan.entry_providers.values()
+        return is_entry and provider_id not in running and not await self._store.domains.list(plan.app)
 
     async def _is_imported(self, endpoint: Endpoint, provider_id: str) -> bool:
         """Return whether a provider's gateway has the endpoint as an active one."""
@@ -316,6 +327,10 @@ class GatewayMesh:
 
 def _list_reachable(mesh: AppMesh | None) -> set[str]:
     return {each.provider_id for each in mesh.tunnels.participants} - {*mesh.lost} if mesh else set()
+
+
+def _is_vacated(plan: Plan, provider_id: str) -> bool:
+    return any(each.kind == "release" and each.provider_id == provider_id for each in plan.operations)
 
 
 def _as_imported(endpoint: Endpoint) -> Endpoint:

@@ -5,6 +5,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from iarnet.errors import GatewayError
+from iarnet.gateway.base import Gateway
 from iarnet.models.instance import Instance
 from iarnet.models.listen_address import join_host_port
 from iarnet.models.provider import ProviderInfo
@@ -19,7 +21,8 @@ _SUCCESS_TTL_S, _FAILURE_TTL_S = 60.0, 10.0
 class PublishedPort(NamedTuple):
     """A host port of a component. `host` names the provider's machine, unless the port is limited to `host_ip`.
 
-    `is_entry` marks the ports on the component's entry provider.
+    `is_entry` marks the ports on the component's entry provider, and `is_forwarded` those of them that have no
+    instance there.
     """
 
     component: str
@@ -29,6 +32,7 @@ class PublishedPort(NamedTuple):
     host_ip: str | None
     port: int
     is_entry: bool = False
+    is_forwarded: bool = False
 
     def __hash__(self) -> int:
         # The provider's description has labels, so it is not hashable.
@@ -51,13 +55,24 @@ class PublishedPortChecker:
     def __init__(self) -> None:
         self._results: dict[str, tuple[float, bool]] = {}
 
-    async def explain_unreachable(self, app: str, ports: Sequence[PublishedPort]) -> dict[PublishedPort, str]:
-        """Return the reason and the next step for each port that does not work from this node. Takes up to 1.5 s."""
-        reasons = await asyncio.gather(*(self._explain(app, port) for port in ports))
+    async def explain_unreachable(
+        self, app: str, ports: Sequence[PublishedPort], gateway: Gateway | None = None
+    ) -> dict[PublishedPort, str]:
+        """Return the reason and the next step for each port that does not work from this node.
+
+        Connecting takes up to 1.5 s. `gateway` is asked whether forwarded ports lead to an instance.
+        """
+        reasons = await asyncio.gather(*(self._explain(app, port, gateway) for port in ports))
         return {port: reason for port, reason in zip(ports, reasons, strict=True) if reason}
 
-    async def _explain(self, app: str, port: PublishedPort) -> str:
+    async def _explain(self, app: str, port: PublishedPort, gateway: Gateway | None) -> str:
         provider = port.provider
+        if provider and gateway and port.is_forwarded and await _lacks_healthy_endpoint(gateway, app, port.component):
+            return (
+                f"{port.component}: {port.url} does not answer, because the gateway of {provider.id} reaches no "
+                "healthy instance. If the component runs, allow connections to the tunnel ports (7443-7474 by "
+                "default) of its node or of a member that relays for it."
+            )
         if provider is None or provider.origin == "internal" or provider.host in ("localhost", port.host_ip):
             return ""
         if port.host_ip and ip_address(port.host_ip).is_loopback:
@@ -124,7 +139,7 @@ async def load_published_ports(store: Store, app: str, local_host: str = "localh
     entries = await load_entry_providers(store, app, services)
     services = select_published_services(services, instances, entries)
     ports = _list_ports(instances, services, {state.info.id: state.info for state in states}, local_host)
-    ports = [p._replace(is_entry=bool(p.provider and p.provider.id == entries.get(p.component))) for p in ports]
+    ports = [_mark_entry(port, instances, entries) for port in ports]
     lost = {state.info.id for state in states if state.status == "unreachable"}
     available = [port for port in ports if not (port.provider and port.provider.id in lost)]
     components = {port.component for port in available}
@@ -143,6 +158,21 @@ def select_published_services(
     locations = {(instance.component, instance.provider_id) for instance in instances}
     forwarded = {service.name for service in entries if (service.component, service.provider_id) not in locations}
     return [*entries, *(service for service in published if service not in entries and service.name not in forwarded)]
+
+
+def _mark_entry(port: PublishedPort, instances: Sequence[Instance], entries: Mapping[str, str]) -> PublishedPort:
+    if port.provider is None or port.provider.id != entries.get(port.component):
+        return port
+    runs_here = any((i.component, i.provider_id) == (port.component, port.provider.id) for i in instances)
+    return port._replace(is_entry=True, is_forwarded=not runs_here)
+
+
+async def _lacks_healthy_endpoint(gateway: Gateway, app: str, component: str) -> bool:
+    try:
+        loads = await gateway.endpoint_loads(app, component)
+    except GatewayError:
+        return False  # an unavailable gateway is reported separately
+    return bool(loads) and not any(load.healthy for load in loads)
 
 
 async def _can_connect(host: str, port: int) -> bool:

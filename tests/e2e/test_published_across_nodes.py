@@ -99,7 +99,8 @@ def test_component_behind_nat_has_a_working_address_and_domain(sites: Sites, tmp
     printed = hub.ok("deploy", application(tmp_path / app, web).url, "--name", app).out
     url = hub.address(app)
     for output in (printed, hub.ok("status", app).out):
-        assert (url in output, "cannot reach" in output, sites.hidden.host.ip in output) == (True, False, False)
+        assert url in output
+        assert [text for text in ("cannot reach", "does not answer", sites.hidden.host.ip) if text in output] == []
     assert (hub.list_containers(app), hub.get(url).text) == ([], "afar\n")
     assert hub.ok("exec", app, "web", "--", "sh", "-c", "echo $APP_URL").out == f"{url}\n"
     hub.ok("reconcile")
@@ -152,6 +153,23 @@ def test_address_survives_a_forced_failover_and_the_old_instance_gets_no_traffic
     wait_for_status(hub, app, "running")
     assert (hub.address(app), answers | {hub.get(url).text}) == (url, {new})
     until(lambda: hub.cli("delete", app, "--yes").code == 0, "it is deleted")
+
+
+def test_blocked_tunnel_to_a_published_component_is_a_warning(sites: Sites, tmp_path: Path) -> None:
+    hub, app = sites.hub, "walled"
+    rule = ("OUTPUT", "--protocol=tcp", f"--destination={hub.host.ip}", "--dport=7443:7474", "--jump=DROP")
+    source = application(tmp_path / app, server(placement="{provider: hidden}", **STOP_AT_ONCE))
+    sites.hidden.host.run("iptables", "--insert", *rule)
+    try:
+        printed = hub.ok("deploy", source.url, "--name", app)
+        for output in (printed, hub.ok("status", app)):
+            assert "does not answer" in " ".join((output.out + output.err).split())
+    finally:
+        sites.hidden.host.run("iptables", "--delete", *rule)
+
+    until(lambda: fetch(hub, hub.address(app)) == "ok\n", "the tunnel works")
+    assert "does not answer" not in hub.ok("status", app).out
+    hub.ok("delete", app, "--yes")
 
 
 def read_client_log(node: ClusterNode, app: str) -> str:
