@@ -11,8 +11,8 @@ import pytest
 from iarnet.errors import InvalidInput
 from iarnet.gateway.envoy.process import local
 from iarnet.gateway.envoy.process.paths import prepare_envoy_paths
-from iarnet.gateway.tunnels.relays import RelayNetwork, Relays
-from iarnet.models.tunnels import TunnelAddress
+from iarnet.gateway.tunnels.relays import RelayNetwork, RelayRequest, Relays
+from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 from tests.integration.gateway_harness import eventually
 from tests.integration.test_gateway_tunnels import HTTP, http_server, post
 from tests.integration.tunnel_sites import WITHIN_S, Site, Sites, deploy, open_sites, run_on
@@ -110,3 +110,22 @@ async def test_a_relay_is_restarted_and_drops_a_revoked_member(sites: Sites) -> 
             await eventually(has_stopped, WITHIN_S)
         finally:
             running.cancel()
+
+
+@pytest.mark.slow
+async def test_members_that_claim_the_keys_of_others_do_not_break_a_relay(sites: Sites) -> None:
+    hub = Member(await sites.add("hub"))
+    hidden = Member(await sites.add("hidden", sites.internet.add_host_behind_nat()), hub)
+    key_hash = (await hidden.site.tunnels.describe()).key_hash
+    similar = RelayRequest(gateway=TunnelGateway(key_hash=key_hash[:32] + "0" * 32))
+    await run_on(hub.site.host, lambda: hub.relays.answer("mallory", similar.model_dump_json().encode()))
+    assert await hidden.find_relays()
+
+    state = hidden.envoy.state
+    copy = TunnelGateway(key_hash=hub.envoy.key_hash, addresses=(TunnelAddress(ip=hub.site.host.ip, port=9),))
+    await hidden.envoy.set_relays(0, {})
+    relays = {"a": copy, **state.relays, "z": copy}
+    await run_on(hidden.site.host, lambda: hidden.envoy.set_relays(state.gateway_port, relays))
+    await hidden.site.serve(HTTP.port, http_server("hidden"))
+    await deploy("shop", [HTTP], [hub.site, hidden.site], [hidden.site])
+    assert await post(hub.site) == "hidden"

@@ -7,11 +7,12 @@ Reference: https://www.envoyproxy.io/docs/envoy/v1.40.0/configuration/other_feat
 """
 
 from collections.abc import Iterable
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 from iarnet.gateway.envoy.config.bootstrap import INTERNAL_LISTENERS
-from iarnet.gateway.envoy.config.tunnel_protocol import LABEL_LENGTH, encode_key_hash, gateway_domain
+from iarnet.gateway.envoy.config.tunnel_protocol import derive_key_label, encode_key_hash, gateway_domain
 from iarnet.gateway.envoy.process.paths import EnvoyPaths
 from iarnet.gateway.tunnels.identity import TunnelIdentity
 from iarnet.models.tunnels import TunnelGateway
@@ -68,7 +69,7 @@ def build_accepting_side(port: int, identity: TunnelIdentity, key_hashes: Iterab
     ]
     listeners, chains = [_internal_listener("router", _connection_manager("reverse", terminates=False))], []
     for key_hash in sorted(set(key_hashes)):
-        node = key_hash[:LABEL_LENGTH]
+        node = derive_key_label(key_hash)
         stream = {"hostname": "gateway:1", "headers_to_add": [{"header": {"key": _NODE_HEADER, "value": node}}]}
         listeners.append(_internal_listener(node, _tcp_proxy("router", tunneling_config=stream)))
         clusters.append(
@@ -102,10 +103,11 @@ def build_dialing_side(
     Each stream has a TLS session of its own between the relay and this node, around the gateways' one. Envoy drops
     unsent data when the server behind a CONNECT stream closes first, and TLS keeps it open until the client closes.
     """
-    node, clusters, listeners = identity.key_hash[:LABEL_LENGTH], [], []
-    for relay in relays:
+    node, clusters, listeners = derive_key_label(identity.key_hash), [], []
+    for relay in dict.fromkeys(relays):
         address = relay.addresses[0]
-        name = f"via-{relay.key_hash[:16]}"
+        # Envoy rejects duplicate names, and a member could offer another relay's key.
+        name = f"via-{sha256(f'{relay.key_hash}/{address.ip}/{address.port}'.encode()).hexdigest()[:32]}"
         tls = _dial_tls(identity, relay.key_hash, sni=_relay_name(identity.key_hash))
         clusters += [
             _static_cluster(name, _socket_address(address.ip, address.port), transport_socket=tls),
@@ -129,7 +131,7 @@ def build_dialing_side(
 
 
 def _relay_name(key_hash: str) -> str:
-    return f"{key_hash[:LABEL_LENGTH]}.relay.iarnet"
+    return f"{derive_key_label(key_hash)}.relay.iarnet"
 
 
 def _extension(kind: str, **fields: Any) -> Json:

@@ -102,8 +102,7 @@ class RelayEnvoy:
             identity = load_identity(self._paths.directory / "relay.pem")
             sides.append(relay_config.build_accepting_side(state.port, identity, state.clients.values()))
         if state.relays:
-            # Envoy rejects duplicate names, and a member could repeat another's key.
-            relays = {relay.key_hash[:16]: relay for _, relay in sorted(state.relays.items())}.values()
+            relays = [relay for _, relay in sorted(state.relays.items())]
             sides.append(
                 relay_config.build_dialing_side(state.gateway_port, load_identity(self._gateway_key), relays)
             )

@@ -95,9 +95,14 @@ PROBE_GRANT = TunnelGrant(TUNNEL_APP, "", "0" * 64)
 """A grant that no key matches. With its server name, anyone can see which key answers at an address."""
 
 
+def derive_key_label(key_hash: str) -> str:
+    """Return the DNS label of a key. It is not a prefix of the hash, which a member could repeat in one it claims."""
+    return sha256(key_hash.encode()).hexdigest()[:LABEL_LENGTH]
+
+
 def gateway_domain(key_hash: str) -> str:
     """Return the suffix of all server names of a gateway, by which a relay selects it."""
-    return f"{key_hash[:LABEL_LENGTH]}.tunnel.iarnet"
+    return f"{derive_key_label(key_hash)}.tunnel.iarnet"
 
 
 def server_name(app_id: str, *, client: str, server: str) -> str:
