@@ -141,7 +141,9 @@ async def _list_instances(
     existing = {(instance.name, instance.provider_id) for instance in found}
     recorded = {(row.name, row.provider_id) for row in rows}
     # An unrecorded instance is marked lost, so the plan either records and adopts it or removes it.
-    found = [i if (i.name, i.provider_id) in recorded else i.model_copy(update={"state": "lost"}) for i in found]
+    # A peer could invent one with a high epoch, so that its outdated copy of a volume counts as the current one.
+    lost = {p.info.id: {"state": "lost", "epoch": 0} if p.info.node_id else {"state": "lost"} for p in providers}
+    found = [i if (i.name, i.provider_id) in recorded else i.model_copy(update=lost[i.provider_id]) for i in found]
     missing = [row for row in rows if row.provider_id in reachable and (row.name, row.provider_id) not in existing]
     return [*map(_mark_lost, missing), *found, *(row for row in rows if row.provider_id not in reachable)]
 

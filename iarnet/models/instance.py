@@ -10,7 +10,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions, HostName
 from iarnet.models.hashing import compute_hash
 from iarnet.models.listen_address import HostIp
 from iarnet.models.resources import Resources
-from iarnet.models.volume import parse_image_volume_key
+from iarnet.models.volume import build_volume_key, parse_image_volume_key
 
 
 class PortBinding(Value):
@@ -67,6 +67,12 @@ class InstanceSpec(Value):
         address.
         """
         return compute_hash(self)
+
+    def can_mount(self, key: str) -> bool:
+        """Return whether a volume key is that of a declared volume or of one of the replica's image volumes."""
+        named = {*(build_volume_key(self.component, v) for v in self.volumes), *self.image_volumes.keys.values()}
+        replica = (self.image_volumes.owner or self.component, self.replica)
+        return key in named or parse_image_volume_key(key) == replica
 
     def is_completed_by(self, instance: "Instance") -> bool:
         """Return whether this is a job that the instance completed successfully, so it must not run again."""

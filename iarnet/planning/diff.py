@@ -481,4 +481,5 @@ def _ready_id(spec: InstanceSpec) -> str:
 
 
 def _remove_id(instance: Instance) -> str:
-    return f"remove.{instance.name}"
+    # A provider may report an unrecorded instance under the name of one that runs elsewhere.
+    return f"remove.{instance.name}" + (f".{instance.provider_id}" if instance.state == "lost" else "")

@@ -30,7 +30,6 @@ _STORED_FOR_UPDATE = select(instances.c.instance, instances.c.spec).with_for_upd
 _RECORD = update(instances).where(
     instances.c.name == bindparam("instance_name"), instances.c.provider_id == bindparam("provider")
 )
-_RECORD_FIRST = _RECORD.where(instances.c.instance.is_(None))
 
 
 class SqlInstanceRepository:
@@ -65,21 +64,14 @@ class SqlInstanceRepository:
     async def record(self, instance: Instance) -> None:
         """Update an existing row with the reported state, if that is newer."""
         parameters = {"instance_name": instance.name, "provider": instance.provider_id, "instance": instance}
-        volumes = [
-            VolumeRecord(app=instance.app, key=key, provider_id=instance.provider_id, epoch=instance.epoch)
-            for key in instance.volumes
-        ]
 
         def work(connection: Connection) -> None:
-            if connection.execute(_RECORD_FIRST, parameters).rowcount:
-                record_volumes(connection, volumes)
-                return  # first report, nothing to compare
             row = select_rows(
                 connection, _STORED_FOR_UPDATE, name=instance.name, provider_id=instance.provider_id
             ).one_or_none()
             if row and _should_record(instance, row, self._clock()):
                 connection.execute(_RECORD, parameters)
-                record_volumes(connection, volumes)
+                record_volumes(connection, _list_volumes(instance, row.spec))
 
         await self._database.write(work)
 
@@ -118,8 +110,18 @@ def _name_conflict_error(spec: InstanceSpec, holder: str) -> SpecMismatch:
 def _should_record(new: Instance, row: Row[Any], now: datetime) -> bool:
     """Return whether to store a state. The removal of a completed job's container is ignored."""
     spec: InstanceSpec = row.spec
+    if (new.app, new.component, new.replica) != (spec.app, spec.component, spec.replica):
+        return False
+    if row.instance is None:
+        return True
     cleared = new.state in ("lost", "removed") and spec.is_completed_by(row.instance)
     return new != row.instance and not cleared and not _is_outdated(new, row.instance, now)
+
+
+def _list_volumes(instance: Instance, spec: InstanceSpec) -> list[VolumeRecord]:
+    """Return the reported volumes that the spec allows. With any other, a peer could make a component move to it."""
+    location = {"app": spec.app, "provider_id": instance.provider_id, "epoch": min(instance.epoch, spec.epoch)}
+    return [VolumeRecord.model_validate(location | {"key": key}) for key in instance.volumes if spec.can_mount(key)]
 
 
 def _is_outdated(new: Instance, known: Instance, now: datetime) -> bool:

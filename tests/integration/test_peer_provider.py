@@ -105,12 +105,16 @@ async def test_refuses_invalid_replies(pair: PeerPair) -> None:
         {"error": {"code": 5}},
         {"result": INSTANCE | {"name": "iarnet-shop-web-r1-1"}},
         {"result": INSTANCE | {"app": "bank"}},
+        {"result": INSTANCE | {"replica": 1}},
         {"result": INSTANCE | {"epoch": 2**64}},
         {"result": INSTANCE | {"notes": ["x" * 4000] * 20}},
     ):
         forge_reply(pair, "inspect", reply)
         with pytest.raises(ProviderRefused, match="invalid reply"):
             await provider.inspect(NAME)
+    forge_reply(pair, "list_instances", {"result": [INSTANCE | {"name": "iarnet-shop-web-cache-r1-0"}]})
+    with pytest.raises(ProviderRefused, match="invalid reply"):
+        await provider.list_instances(BORROWER)
     forge_reply(pair, "deploy", {"result": INSTANCE})
     with pytest.raises(ProviderRefused, match="does not match its spec"):
         await provider.deploy(create_spec())

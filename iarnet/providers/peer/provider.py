@@ -249,7 +249,7 @@ class PeerProvider:
         """Return a reported instance as one of this provider, so that a peer cannot speak for another provider."""
         if name not in ("", instance.name) or not _INSTANCE_NAME.fullmatch(instance.name):
             raise invalid_reply_error(self.info.id, "it describes another instance")
-        if not instance.name.startswith(f"iarnet-{instance.app}-{instance.component}-"):
+        if instance.name != f"iarnet-{instance.app}-{instance.component}-r{instance.revision}-{instance.replica}":
             raise invalid_reply_error(self.info.id, f"{instance.name} is not an instance of {instance.app}")
         if len(instance.model_dump_json()) > _MAX_INSTANCE_BYTES:
             raise invalid_reply_error(self.info.id, f"the description of {instance.name} is too large")

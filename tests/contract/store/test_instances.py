@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 
 from iarnet.errors import SpecMismatch, StaleEpoch
+from iarnet.models.component import Volume
 from iarnet.models.instance import InstanceState
 from iarnet.store.sql import SqlStore
 from tests.contract.store.builders import GIT, NAME, ManualClock, begin_input, instance, provider_state, spec
@@ -152,3 +153,17 @@ async def test_migrating_instance_exists_on_two_providers(store: SqlStore, clock
     assert [i.provider_id for i in await store.instances.list()] == ["cloud"]
     await store.instances.delete(NAME)
     assert await store.instances.get_spec(NAME) is None
+
+
+async def test_report_records_only_the_volumes_of_the_spec(store: SqlStore) -> None:
+    """A peer could otherwise make any component move to it, and start there without its data."""
+    await store.deployments.begin(begin_input(git=GIT))
+    await store.instances.record_intent(spec(epoch=1, volumes=(Volume(name="data", path="/data"),)), "box")
+    for other in ({"app": "shop-web", "component": "r1"}, {"component": "db"}, {"replica": 1}):
+        await store.instances.record(instance(volumes=("web/data",), **other))
+    assert ([row.state for row in await store.instances.list()], await store.volumes.list()) == (["pending"], [])
+
+    own = ("web/data", "web/image.0.var-0a1b2c3d")
+    foreign = ("db/data", "db/image.0.var-0a1b2c3d", "web/image.1.var-0a1b2c3d")
+    await store.instances.record(instance(volumes=(*own, *foreign), epoch=2**40))
+    assert [(each.key, each.epoch) for each in await store.volumes.list()] == [(key, 1) for key in own]

@@ -33,6 +33,7 @@ from iarnet.models.provider import ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Resources
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import Endpoint
+from iarnet.models.volume import VolumeRecord
 from iarnet.models.workflow_io import AnalyzeRequest, ChangeRequest, ImportRequest, SelectProvidersRequest
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
@@ -667,3 +668,20 @@ async def test_host_port_is_released_once_its_component_has_left_the_provider(
     await harness.store.instances.delete("iarnet-shop-web-r1-0", "one")
     await harness.deploy(ChangeRequest(app="shop", cause="heal", revision=moved.revision))
     assert await list_claiming_providers() == {"two"}
+
+
+async def test_peer_cannot_move_a_component_back_to_its_outdated_volume(
+    harness: PlanningHarness, tmp_path: Path
+) -> None:
+    peer = harness.providers["two"]
+    peer.info = peer.info.model_copy(update={"node_id": "peer"})
+    await harness.set_provider_status(one="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("db", volumes="{data: /data}")))
+    (operation,) = (await harness.deploy(ChangeRequest(app="shop"))).operations
+    assert operation.spec
+
+    await harness.set_provider_status(two="active")
+    await harness.store.volumes.record([VolumeRecord(app="shop", key="db/data", provider_id="two")])
+    await peer.deploy(operation.spec.model_copy(update={"name": "iarnet-shop-db-r9-0", "revision": 9, "epoch": 99}))
+    plan = await harness.plan(await harness.begin(ChangeRequest(app="shop", cause="heal", revision=1)))
+    assert [(kept.instance, kept.provider_id) for kept in plan.kept] == [(operation.instance, "one")]

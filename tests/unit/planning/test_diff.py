@@ -417,3 +417,13 @@ def test_replicas_with_image_volumes_stop_before_their_successors_one_at_a_time(
     first, second, surplus = (f"remove.{instance.name}" for instance in old)
     assert list(order) == [first, "deploy.db.0", second, "deploy.db.1", "commit", surplus]
     assert op(operations, second).after == ("deploy.db.0",)
+
+
+def test_namesake_on_another_provider_does_not_stand_in_for_the_holder_of_a_volume() -> None:
+    volumes = (Volume(name="data", path="/data"),)
+    old, new = spec("db", volumes=volumes), spec("db", 2, "b", volumes=volumes)
+    actual = [running(old), running(old, "peer", "lost")]
+    operations, _ = diff_instances(InstanceDiffInput(desired=[DesiredInstance(new, "p")], actual=actual))
+    by_id = {operation.id: operation for operation in operations}
+    assert len(by_id) == len(operations)
+    assert [(by_id[id].kind, by_id[id].provider_id) for id in by_id["deploy.db.0"].after] == [("remove", "p")]
