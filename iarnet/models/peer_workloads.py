@@ -44,6 +44,8 @@ _SYSCTL = re.compile(
     r"|tcp_fin_timeout|tcp_syncookies|tcp_tw_reuse)|net\.ipv6\.conf\.(all|default)\.disable_ipv6"
 )
 _TMPFS_OPTION = re.compile(r"|r[ow]|(no)?exec|nosuid|nodev|noatime|(size|mode|uid|gid)=[0-9]+[kmgKMG%]?")
+# The engine writes these to resolv.conf unchecked, where a line break would add a name server.
+_RESOLVER_WORD = re.compile(r"[A-Za-z0-9_.:-]{1,255}")
 _PROBE_PATH = re.compile(r"/[^\x00-\x20\x7f]{0,2048}")
 
 
@@ -115,6 +117,10 @@ def _check_container(options: ContainerOptions) -> Iterator[Refusal]:
     yield from _check_fields(options, PEER_CONTAINER_OPTIONS, "container.")
     if "host-gateway" in options.extra_hosts.values():
         yield Refusal("container.extra_hosts", "a host name for its own machine (host-gateway)")
+    for field, words in (("dns_search", options.dns_search), ("dns_options", options.dns_options)):
+        for word in words:
+            if not _RESOLVER_WORD.fullmatch(word):
+                yield Refusal(f"container.{field}", f"the DNS setting {word[:100]!r}")
     if options.stop_grace_period_s > _MAX_STOP_GRACE_PERIOD_S:
         yield Refusal("container.stop_grace_period_s", f"a stop grace period above {_MAX_STOP_GRACE_PERIOD_S} s")
     for option in ",".join(options.tmpfs.values()).split(","):

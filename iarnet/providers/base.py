@@ -319,6 +319,9 @@ class ProviderPartition(ContainerProvider, Protocol):
     async def get_newest_epoch(self, app: str) -> int:
         """Return the epoch with which this node can remove an application's objects."""
 
+    async def interrupt(self, app: str, epoch: int) -> None:
+        """Stop all that runs for an application, without waiting for its deployments. Those before `epoch` fail."""
+
     async def remove_images(self) -> None:
         """Remove the member's images, except those that an instance uses."""
 

@@ -6,7 +6,14 @@ from collections.abc import Collection, Iterable
 from datetime import timedelta
 from ipaddress import ip_address, ip_network
 
-from iarnet.errors import InsufficientCapacity, NotFound, PortTaken, ProviderRefused, ProviderUnavailable
+from iarnet.errors import (
+    InsufficientCapacity,
+    NotFound,
+    PortTaken,
+    ProviderRefused,
+    ProviderUnavailable,
+    SpecMismatch,
+)
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.lease import HostPort, Lease
 from iarnet.models.provider import ProviderState
@@ -29,8 +36,13 @@ class PeerAccounting:
         # All calls of a peer arrive at this process. The ledger's transaction orders them with local deployments.
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def reserve(self, lease: PeerLease, spec: InstanceSpec) -> None:
-        """Hold an instance's resources for 60 s, unless they are held already. Raises `InsufficientCapacity`."""
+    async def reserve(self, lease: PeerLease, spec: InstanceSpec, *, exists: bool = False) -> None:
+        """Hold an instance's resources for 60 s, unless they are held already.
+
+        Raises:
+            InsufficientCapacity: They exceed a limit.
+            SpecMismatch: The instance `exists` and holds other resources. Spec hashes can be made to collide.
+        """
         provider_id = lease.scope.provider_id
         entry = Lease(
             id=_entry_id(lease, spec.name),
@@ -46,6 +58,9 @@ class PeerAccounting:
         state = await self._get_state(provider_id)
         async with self._locks[lease.scope.origin_id]:
             held = await self._list_origin_entries(lease.scope.origin_id)
+            if exists and any(each.id == entry.id and each.resources != entry.resources for each in held):
+                message = f"{spec.name} already exists with other resources."
+                raise SpecMismatch(message, where=provider_id, component=spec.component, hint="Remove it first.")
             if not any((each.id, each.resources) == (entry.id, entry.resources) for each in held):
                 self._require_peer_limits(lease, entry, [each for each in held if each.id != entry.id])
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []

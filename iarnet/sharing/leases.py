@@ -26,7 +26,7 @@ from iarnet.models.sharing import (
 )
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.accounting import PeerAccounting, sum_resources
-from iarnet.sharing.partitions import Partition, Partitions
+from iarnet.sharing.partitions import EVICTION_EPOCH, Partition, Partitions
 from iarnet.sharing.secrets import lease_secret_prefix
 from iarnet.store.base import Clock, Store
 
@@ -150,6 +150,8 @@ class LeaseService:
             if lease is None:
                 return None
             if self._operations[lease_id]:
+                if lease.state == "evicted":  # the borrower decides how long the commands in its image run
+                    await self.partitions.get(lease.scope).provider.interrupt(lease.app, EVICTION_EPOCH)
                 return self._clock()
             if await self._is_provider_removed(lease):
                 for hook in self.cleanup_hooks:

@@ -14,6 +14,9 @@ from iarnet.providers.base import Provider, ProviderPartition, Providers, Sharea
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.secrets import BorrowerSecrets
 
+EVICTION_EPOCH = MAX_EPOCH + 1
+"""An evicted borrower is still there, and could keep outbidding any epoch that it is allowed to use."""
+
 
 @dataclass
 class Partition:
@@ -57,8 +60,7 @@ class Partition:
 
     async def remove_app(self, app: str, *, is_evicted: bool = False) -> None:
         """Remove an application's instances and network on the owner's authority. Its volumes are kept."""
-        # An evicted borrower is still there, and could keep outbidding any epoch that it is allowed to use.
-        epoch = MAX_EPOCH + 1 if is_evicted else await self.provider.get_newest_epoch(app)
+        epoch = EVICTION_EPOCH if is_evicted else await self.provider.get_newest_epoch(app)
         instances = await self.provider.list_instances(self.owner, app)
         await asyncio.gather(*(self.provider.remove(each.name, epoch) for each in instances))
         await self.provider.release(app, epoch)

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, TypeVar
 
-from iarnet.errors import InsufficientCapacity, InvalidInput, ProviderRefused, SpecMismatch
+from iarnet.errors import InvalidInput, PortTaken, ProviderRefused, SpecMismatch
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
@@ -101,8 +101,12 @@ class MemberScope:
                     component=spec.component,
                     hint="Remove it first. A changed component gets a new revision and therefore a new name.",
                 )
-            await accounting.reserve(lease, spec)
+            await accounting.reserve(lease, spec, exists=existing is not None)
             try:
+                # Commands from the image may run for longer than a reservation lasts.
+                await accounting.activate(lease, spec.name)
+                if existing is None:
+                    await self._require_free_ports(spec)
                 ports = [(port.host_port, port.protocol) for port in spec.ports if port.host_port]
                 if ports:
                     await accounting.claim_host_ports(lease, spec.name, ports)
@@ -111,23 +115,22 @@ class MemberScope:
                     instance = await partition.provider.deploy(spec)
             except BaseException:
                 # The instance may exist, and the provider may be unable to say so.
-                await accounting.activate(lease, spec.name)
                 if await partition.provider.inspect(spec.name) is None:
                     await accounting.release(lease, [spec.name])
                 raise
-            await self._activate(lease, spec)
+            await self.leases.activate(lease.id, spec.epoch)
             return instance
 
-    async def _activate(self, lease: PeerLease, spec: InstanceSpec) -> None:
-        accounting = self.leases.accounting
-        try:
-            while not await accounting.activate(lease, spec.name):  # the start outlasted the reservation
-                await accounting.reserve(lease, spec)
-        except InsufficientCapacity:
-            await self.partition.remove_instance(spec.app, spec.name)
-            await accounting.release(lease, [spec.name])
-            raise
-        await self.leases.activate(lease.id, spec.epoch)
+    async def _require_free_ports(self, spec: InstanceSpec) -> None:
+        """Refuse a port that is in use on another address, such as `::1` next to a service on 127.0.0.1."""
+        for port in (each for each in spec.ports if each.host_ip):
+            if port.host_port and not await self.partition.provider.is_host_port_free(port.host_port, port.protocol):
+                raise PortTaken(
+                    f"Host port {port.host_port} is in use on node {self.leases.policy.node}.",
+                    where=self.scope.provider_id,
+                    component=spec.component,
+                    hint=f"Choose another port with `--set {spec.component}.publish=auto`.",
+                )
 
 
 class ScopedProvider:

@@ -16,6 +16,8 @@ _Frame = tuple[Literal["stdout", "stderr"], bytes]
 
 _HEADER = struct.Struct(">BxxxL")
 _MAX_LINE_LENGTH = 64 * 1024
+# Bounds the memory of a stream that nobody reads. A member may open 256 of them.
+_BUFFERED_FRAMES = 64
 
 
 async def stream_logs(
@@ -35,9 +37,11 @@ async def stream_logs(
     }
     lines = _LineAssembler(name)
     parse = _read_tty_frames if tty else _read_multiplexed_frames
-    async with aclosing(
-        engine.stream(lambda c: open_engine_stream(c, "GET", f"/containers/{id}/logs", parse, params=parameters))
-    ) as received:
+    frames = engine.stream(
+        lambda c: open_engine_stream(c, "GET", f"/containers/{id}/logs", parse, params=parameters),
+        max_buffered=_BUFFERED_FRAMES,
+    )
+    async with aclosing(frames) as received:
         async for frame in received:
             for line in lines.add(frame):
                 yield line
@@ -74,11 +78,12 @@ class _LineAssembler:
 
 
 def _read_tty_frames(response: requests.Response) -> Iterator[_Frame]:
-    """Parse the log of a container with a TTY: plain lines, all on stdout."""
+    """Parse the log of a container with a TTY: plain lines, all on stdout. Long lines are truncated."""
     rest = b""
     while chunk := response.raw.read1(_MAX_LINE_LENGTH):
         *lines, rest = (rest + chunk).split(b"\n")
-        yield from (("stdout", line + b"\n") for line in lines)
+        rest = rest[:_MAX_LINE_LENGTH]
+        yield from (("stdout", line[:_MAX_LINE_LENGTH] + b"\n") for line in lines)
     if rest:
         yield "stdout", rest
 

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -347,6 +347,22 @@ class DockerProvider:
     async def get_newest_epoch(self, app: str) -> int:
         """Return the newest epoch that the engine has seen of the application."""
         return await self._fence.get_newest(app)
+
+    async def interrupt(self, app: str, epoch: int) -> None:
+        """Stop the application's instances and kill its helper containers, without taking any lock."""
+        await self._fence.admit(app, epoch)
+        labels = [f"{OWNER_LABEL}={self._owner}", f"{APP_LABEL}={app}"]
+        stopper = ContainerStopper(self._engine, self._clock)  # the helpers may fill the pool for long waits
+
+        async def end_container(listed: dict[str, Any]) -> None:
+            if not is_instance_container(listed["Labels"], container_names(listed), self._names):
+                with suppress(NotFound, Conflict):
+                    await self._engine.call(lambda c: c.kill(listed["Id"]))
+            elif found := await self._engine.inspect_container(listed["Id"]):
+                await stopper.stop(found)
+
+        running = await self._engine.query(lambda c: c.containers(filters={"label": labels}))
+        await asyncio.gather(*map(end_container, running))
 
     async def remove_images(self) -> None:
         """Remove the tags of a partition's images."""

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import docker
 
+from iarnet.errors import ProviderError
 from iarnet.models.component import Volume
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
@@ -45,6 +46,7 @@ _MANIFEST = "manifest.json"
 _MAX_DOWNLOADS = 16
 _PATHS_PER_COMMAND = 2000
 _COMMAND_TIMEOUT_S = 120
+_KILLED_STATUS = 128 + 9
 _LISTED_PATHS = 5
 _EMPTY_FILE_VERSION = f"{hashlib.sha256().hexdigest()}:666"
 
@@ -215,6 +217,13 @@ class _VolumeSeeder:
                     status = self._client.wait(id, timeout=_COMMAND_TIMEOUT_S)["StatusCode"]
                 except docker.errors.APIError:  # the image lacks the command
                     status = 127
+            if status == _KILLED_STATUS:
+                raise ProviderError(
+                    f"`{command[0]}` was killed while it updated the files of {self._volume.path}.",
+                    where=self._spec.name,
+                    component=self._spec.component,
+                    hint="Raise the component's memory limit if it ran out of memory, and deploy again.",
+                )
             failed += batch if status else []
         return failed
 

@@ -19,6 +19,8 @@ def test_allows_an_ordinary_instance() -> None:
         "tmpfs": {"/run": "rw,size=64m,mode=1777", "/tmp": ""},
         "ulimits": {"nofile": {"soft": 65536, "hard": 65536}, "memlock": {"soft": -1, "hard": -1}},
         "sysctls": {"net.core.somaxconn": "1024"},
+        "dns_search": ["corp.example", "."],
+        "dns_options": ["ndots:2", "use-vc"],
     }
     fields = {
         "capabilities": sorted(UNPRIVILEGED_CAPABILITIES),
@@ -44,6 +46,8 @@ def test_allows_an_ordinary_instance() -> None:
         ({"health": {"timeout_s": 1e9}}, "health.timeout_s"),
         ({"container": {"runtime": "nvidia"}}, "container.runtime"),
         ({"container": {"dns": ["127.0.0.1"]}}, "container.dns"),
+        ({"container": {"dns_search": ["a\nnameserver 127.0.0.1"]}}, "container.dns_search"),
+        ({"container": {"dns_options": ["ndots:1\nnameserver 127.0.0.1"]}}, "container.dns_options"),
         ({"container": {"extra_hosts": {"host": "host-gateway"}}}, "container.extra_hosts"),
         ({"container": {"stop_grace_period_s": 600}}, "container.stop_grace_period_s"),
         ({"container": {"tmpfs": {"/a": "rw,dev"}}}, "container.tmpfs"),
