@@ -11,7 +11,7 @@ from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
 from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
-from activities.prepare.placement import PlacementResult, RevisionPlacer
+from activities.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
 from activities.prepare.revisions import RevisionResolver, TargetRevision
 from activities.prepare.snapshot import AppStateSnapshot, load_app_snapshot
 from iarnet.errors import (
@@ -56,7 +56,7 @@ from iarnet.planning.resource_demands import (
     selection_leases,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
-from iarnet.providers.base import Providers
+from iarnet.providers.base import ImageCatalog, Providers
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -80,7 +80,9 @@ class PlanningActivities:
         node: str,
         clock: Clock,
         https_port: int = 443,
+        images: ImageCatalog | None = None,
     ) -> None:
+        self._images = images
         self._clock = clock
         self._https_port = https_port
         self._store = store
@@ -108,7 +110,7 @@ class PlanningActivities:
             target = await self._revisions.resolve_target(prepare) if prepare.kind == "deploy" else None
             async with self._revert_if_refused(prepare, target):
                 if target:
-                    placed = self._place(prepare, target.revision, snapshot)
+                    placed = await self._place(prepare, target.revision, snapshot)
                     if _moves_instance_name(target.revision, placed.placement, snapshot):
                         target = await self._revisions.renumber_target(target)
                     plan = await self._plan_deployment(prepare, target, placed, snapshot)
@@ -128,7 +130,7 @@ class PlanningActivities:
         snapshot = await load_app_snapshot(self._store, self._providers, self._owner, request.app)
         latest = await self._revisions.resolve_latest(request.app)
         scope = dependency_closure(request.components, [c.name for c in latest.components], latest.edges)
-        placer = RevisionPlacer(ChangeRequest(app=request.app), latest, snapshot, self._candidate_providers(snapshot))
+        placer = await self._create_placer(ChangeRequest(app=request.app), latest, snapshot)
         placement = placer.place(scope or None).placement
         if request.reserve:
             until = self._clock() + timedelta(seconds=_SELECTION_LEASE_S)
@@ -274,13 +276,22 @@ class PlanningActivities:
         local_ids |= {id for id, s in snapshot.states.items() if s.info.node_id and s.info.home == self._node}
         return [s for s in snapshot.states.values() if s.info.id in local_ids or s.status != "active"]
 
-    def _place(self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot) -> PlacementResult:
+    async def _create_placer(
+        self, request: ChangeRequest, revision: Revision, snapshot: AppStateSnapshot
+    ) -> RevisionPlacer:
+        candidates = self._candidate_providers(snapshot)
+        architectures = await find_image_architectures(self._images, revision, candidates)
+        return RevisionPlacer(request, revision, snapshot, candidates, architectures)
+
+    async def _place(
+        self, prepare: PrepareChangeInput, revision: Revision, snapshot: AppStateSnapshot
+    ) -> PlacementResult:
         request, names = prepare.request, [c.name for c in revision.components]
         scope = dependency_closure(request.components, names, revision.edges) if request.components else None
         if prepare.compensation:
             request = request.model_copy(update={"force": False, "refusals": ()})
         try:
-            return RevisionPlacer(request, revision, snapshot, self._candidate_providers(snapshot)).place(scope)
+            return (await self._create_placer(request, revision, snapshot)).place(scope)
         except (InsufficientCapacity, VolumeUnavailable, StopUnconfirmed) as error:
             raise _retryable_in_rollback(prepare, snapshot, error) from None
 

@@ -99,7 +99,7 @@ def _start_node(node: Node, host: Host, directory: Path) -> None:
         "IARNET_DOCKER__HOST": node.docker_url,
         "IARNET_GIT__ALLOW_FILE": "true",
         # The engine has only the shop's images, and no registry to pull them from.
-        "IARNET_SHARING__IMAGES": "*",
+        "IARNET_SHARING__IMAGES": "*,iarnet/*",
     }
     if node.ip != node.public_ip:
         settings["IARNET_NETWORK__ADVERTISE_ADDR"] = "none"

@@ -17,6 +17,7 @@ FOR_TESTS = {
     "ip": "iproute2",
     "iptables": "iptables",
     "sysctl": "procps",
+    "docker-registry": "docker-registry",
     "sshd": "openssh-server",
     "initdb": "postgresql-15",
 }

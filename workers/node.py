@@ -487,7 +487,7 @@ def _create_activities(
     ports = HostPortAllocator(store.ledger, docker.port_range, policy)
     https_port = settings.gateway.https_port
     planning_activities = PlanningActivities(
-        store, providers, ports, revisions, adapters.owner, node, utc_now, https_port
+        store, providers, ports, revisions, adapters.owner, node, utc_now, https_port, adapters.builder
     )
     source_activities = SourceActivities(store, sources, secrets, adapters.builder, utc_now)
     analysis_activities = AnalysisActivities(store, analyzer)

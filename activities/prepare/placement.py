@@ -1,6 +1,7 @@
 """Placement of a revision's components, given what runs, where the data is and which providers respond."""
 
-from collections.abc import Collection, Sequence
+import asyncio
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from activities.prepare.snapshot import AppStateSnapshot
@@ -17,6 +18,7 @@ from iarnet.planning.data_location import find_data_locations, group_by_shared_v
 from iarnet.planning.dependency_graph import dependency_closure
 from iarnet.planning.failover import WaitingComponent, find_waiting_components, is_finished_job
 from iarnet.planning.resource_demands import placement_demand, without_own_reservations
+from iarnet.providers.base import ImageCatalog
 
 
 @dataclass(frozen=True)
@@ -28,8 +30,24 @@ class PlacementResult:
     notes: tuple[str, ...] = ()
 
 
+async def find_image_architectures(
+    catalog: ImageCatalog | None, revision: Revision, candidates: Sequence[ProviderState]
+) -> dict[str, tuple[str, ...]]:
+    """Return the known architectures of the revision's prebuilt images, by image name.
+
+    Nothing is looked up if all candidates have the same architecture, because the answer could not change the choice.
+    """
+    if catalog is None or len({state.info.architecture for state in candidates if state.status == "active"}) < 2:
+        return {}
+    images = sorted({revision.images.get(c.name, "") for c in revision.components if not c.build} - {""})
+    return dict(zip(images, await asyncio.gather(*map(catalog.list_architectures, images)), strict=True))
+
+
 class RevisionPlacer:
-    """Places one revision for one request on some of the `candidates`."""
+    """Places one revision for one request on some of the `candidates`.
+
+    `architectures` is the result of `find_image_architectures`.
+    """
 
     def __init__(
         self,
@@ -37,7 +55,9 @@ class RevisionPlacer:
         revision: Revision,
         snapshot: AppStateSnapshot,
         candidates: Sequence[ProviderState],
+        architectures: Mapping[str, tuple[str, ...]],
     ) -> None:
+        self._architectures = architectures
         self._request = request
         self._revision = revision
         self._snapshot = snapshot
@@ -151,7 +171,7 @@ class RevisionPlacer:
                 current[i.replica] = tuple(dict.fromkeys((*current.get(i.replica, ()), i.provider_id)))
         held = (spec.resources for spec in snapshot.specs if spec.component == component.name)
         refusals = (r for r in self._request.refusals if r.component in ("", component.name))
-        demand = placement_demand(component, self._get_builder_architecture()).model_copy(
+        demand = placement_demand(component, self._list_architectures(component)).model_copy(
             update={
                 "current": current,
                 "has_grown": any(component.resources.minus(r) != Resources() for r in held),
@@ -161,10 +181,18 @@ class RevisionPlacer:
         locations = find_data_locations(component, snapshot.volumes, snapshot.actual, self._usable)
         return pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
 
-    def _get_builder_architecture(self) -> str:
-        """Return the architecture of the engine that builds images, or "" if there is none."""
-        builders = (s.info for s in self._candidates if s.info.origin == "internal" and s.status == "active")
-        return next((info.architecture for info in builders), "")
+    def _list_architectures(self, component: Component) -> tuple[str, ...]:
+        """Return the architectures of a component's image; none if unknown."""
+        if component.build:
+            builders = (s.info for s in self._candidates if s.info.origin == "internal" and s.status == "active")
+            return next(((info.architecture,) for info in builders if info.architecture), ())
+        image = self._revision.images.get(component.name, "")
+        if not (known := self._architectures.get(image)):
+            return ()
+        # A registry that does not answer must not move what already runs.
+        states = self._snapshot.states
+        proven = {states[i.provider_id].info.architecture for i in self._instances if i.image == image}
+        return tuple(sorted({*known, *proven}))
 
 
 def _describe_workload(revision: Revision, name: str) -> tuple[object, ...]:

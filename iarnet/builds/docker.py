@@ -31,11 +31,12 @@ from iarnet.builds.dockerfile_compat import (
 from iarnet.builds.dockerfile_syntax import read_dockerfile
 from iarnet.builds.errors import build_failed_error, build_rejected_error, dockerfile_location
 from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except, overlay_base_image
+from iarnet.builds.image_architectures import ImageArchitectures
 from iarnet.builds.image_resolution import ImageResolver
 from iarnet.builds.image_tags import downloads_image_name, hash_build_inputs, image_name
 from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX
-from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderUnavailable
+from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderError, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.observability.tracing import trace_methods
@@ -100,6 +101,7 @@ class DockerBuilder:
         redact: Callable[[str], str] = str,
     ) -> None:
         self._url, self._sources, self._clock = url, sources, clock
+        self._architectures = ImageArchitectures(url, allowlist, clock)
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
@@ -142,21 +144,40 @@ class DockerBuilder:
         """Return whether the build engine has the image."""
         return await self._inspect(image) is not None
 
+    async def has_image_for(self, image: str, architecture: str) -> bool:
+        """Return whether the build engine has the image, unless it pulled it for another architecture."""
+        found = await self._inspect(image)
+        return found is not None and (found["Architecture"] == architecture or not found.get("RepoDigests"))
+
+    async def list_architectures(self, image: str) -> tuple[str, ...]:
+        """Return the architectures that the build engine or the image's registry has; none if unknown."""
+        return await self._architectures.look_up(image)
+
     async def get_image_id(self, image: str) -> str:
         """Return the image's ID on the build engine, or "" if it is missing."""
         return str((await self._inspect(image) or {}).get("Id", ""))
 
     async def export_image(self, image: str) -> AsyncIterator[bytes]:
-        """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing."""
+        """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing or corrupt."""
         if not await self.has_image(image):
             raise ImageUnavailable(
                 f"Image {image} was not found on the build engine.",
                 where=image,
                 hint="Deploy the application to build it.",
             )
-        async with connect_docker_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
-            async for chunk in chunks:
-                yield chunk
+        try:
+            async with connect_docker_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
+                async for chunk in chunks:
+                    yield chunk
+        except ProviderError as error:
+            # The engine checks each file of a layer against the checksum that it recorded.
+            if "integrity checksum failed" not in error.message:
+                raise
+            raise ImageUnavailable(
+                f"Image {image} is corrupt on the build engine: {error.message}",
+                where=image,
+                hint="Remove the image from that engine, and deploy again to build or pull it.",
+            ) from error
 
     async def remove_images(self, app: str) -> None:
         """Remove the images labeled with the application, except those that a container uses."""

@@ -36,6 +36,14 @@ class LazyImageBuilder:
         """Return whether there is an engine and it has the image."""
         return await self._builder.has_image(image)
 
+    async def has_image_for(self, image: str, architecture: str) -> bool:
+        """Return whether there is an engine and it has the image, unless it pulled it for another architecture."""
+        return isinstance(self._builder, DockerBuilder) and await self._builder.has_image_for(image, architecture)
+
+    async def list_architectures(self, image: str) -> tuple[str, ...]:
+        """Return the image's known architectures; none if there is no engine."""
+        return await self._builder.list_architectures(image) if isinstance(self._builder, DockerBuilder) else ()
+
     async def get_image_id(self, image: str) -> str:
         """Return the image's ID, or "" if there is no engine or it lacks the image."""
         return await self._builder.get_image_id(image) if isinstance(self._builder, DockerBuilder) else ""

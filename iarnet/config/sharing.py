@@ -23,6 +23,13 @@ class SharingSettings(Value):
     images: tuple[str, ...] = Field(
         default=(), description="this node's images that peers may use, as names or patterns such as `postgres:*`"
     )
+    image_storage_bytes: SizeBytes = Field(
+        default=20 * GIB, alias="image_storage", description="total size of each peer's images on one provider"
+    )
+    registries: tuple[str, ...] = Field(
+        default=("docker.io", "ghcr.io", "quay.io", "registry.k8s.io", "mcr.microsoft.com"),
+        description="registries from which peers may pull, in addition to those in `builds.allowed_hosts`",
+    )
     abandon_after_s: float = Field(
         default=86400.0,
         ge=1,

@@ -14,6 +14,18 @@ from iarnet.docker_engine.stream import BlockingStream
 from iarnet.errors import ImageUnavailable, InvalidUrl, ProviderError, SourceError
 from iarnet.runtime.ssrf_guard import HostAllowlist, resolve_host_addresses
 
+DOCKER_HUB = "docker.io"
+
+
+def parse_registry(image: str) -> str:
+    """Return the registry of an image name as `HOST` or `HOST:PORT`."""
+    registry, slash, _ = image.partition("/")
+    # The rule of https://github.com/distribution/reference: any other first component is a user on Docker Hub.
+    is_host = slash and (
+        "." in registry or ":" in registry or registry == "localhost" or registry != registry.lower()
+    )
+    return registry if is_host and registry != "index.docker.io" else DOCKER_HUB
+
 
 async def require_allowed_registry(image: str, allowlist: HostAllowlist) -> None:
     """Check that an image is on Docker Hub, on a host with only public addresses, or on an allowed host.
@@ -24,12 +36,8 @@ async def require_allowed_registry(image: str, allowlist: HostAllowlist) -> None
         InvalidUrl: The registry is private.
         ImageUnavailable: This machine cannot resolve the registry's host, so it cannot tell.
     """
-    registry, slash, _ = image.partition("/")
-    # The rule of https://github.com/distribution/reference: any other first component is a user on Docker Hub.
-    is_host = slash and (
-        "." in registry or ":" in registry or registry == "localhost" or registry != registry.lower()
-    )
-    if not is_host or registry in ("docker.io", "index.docker.io"):
+    registry = parse_registry(image)
+    if registry == DOCKER_HUB:
         return
     try:
         parts = urlsplit(f"//{registry}")

@@ -26,6 +26,12 @@ def is_locally_built(image: str) -> bool:
     return _LOCALLY_BUILT.fullmatch(image) is not None
 
 
+def can_execute(provider_architecture: str, image_architecture: str) -> bool:
+    """Return whether a CPU runs an image without emulation. The 64-bit x86 and ARM CPUs also run 32-bit programs."""
+    pair = (provider_architecture, image_architecture)
+    return provider_architecture == image_architecture or pair in (("amd64", "386"), ("arm64", "arm"))
+
+
 class BuildRequest(Value):
     """A request to build a component from `tree` and tag it with the content-derived name `image`."""
 

@@ -10,7 +10,7 @@ class PlacementDemand(Value):
 
     Attributes:
         resources: What each replica needs.
-        architecture: The CPU architecture of its image, if known.
+        architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
         peer_refusal: What it asks for that no peer allows, if anything.
         refused_by: The providers whose owners have refused it during this change.
@@ -26,7 +26,7 @@ class PlacementDemand(Value):
     needs_volumes: bool = False
     needs_publish: bool = False
     needs_secrets: bool = False
-    architecture: str = ""
+    architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
     peer_refusal: str = ""
     refused_by: tuple[str, ...] = ()

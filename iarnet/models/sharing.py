@@ -19,6 +19,21 @@ _LEDGER_PREFIX = "lease."
 
 
 @dataclass(frozen=True)
+class ImagePolicy:
+    """The images that one borrower may have on one provider.
+
+    Attributes:
+        storage_bytes: The limit on their total size.
+        shared: Patterns of the owner's images that it may use without sending them.
+        registries: The public registries from which it may pull.
+    """
+
+    storage_bytes: int
+    shared: tuple[str, ...] = ()
+    registries: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
 class SharingPolicy:
     """The limits of `node` on each other member. The fields are those of the `sharing` and `docker` settings."""
 
@@ -26,7 +41,7 @@ class SharingPolicy:
     resources: Resources
     instances: int
     applications: int
-    images: tuple[str, ...]
+    images: ImagePolicy
     abandon_after_s: float
     host_ports: range
     network_pool: str

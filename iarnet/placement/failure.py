@@ -52,7 +52,7 @@ def _choose_hint(
     if "owner" in filters:
         return "Remove what peers do not allow, or use a provider of this node."
     if "architecture" in filters:
-        return "Use an image from a registry, or deploy from a node that has the provider's architecture."
+        return "Use an image that exists for the provider's architecture, or build it on a node that has it."
     if filters & {"provider", "region", "labels"}:
         return (
             f"Compare the constraints with `iarnet providers ls`. To lift one, run `iarnet retry {app} --set "

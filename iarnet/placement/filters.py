@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
+from iarnet.models.image import can_execute
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
@@ -72,9 +73,10 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
 def filter_by_architecture(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider that cannot execute a component's image."""
     for demand in demands:
-        if demand.architecture and demand.architecture != state.info.architecture:
-            actual = state.info.architecture or "unknown"
-            return f"the image of {demand.component} is built for {demand.architecture}, provider is {actual}"
+        actual = state.info.architecture or "unknown"
+        if demand.architectures and not any(can_execute(actual, each) for each in demand.architectures):
+            built = ", ".join(demand.architectures)
+            return f"the image of {demand.component} is built for {built}, provider is {actual}"
     return None
 
 

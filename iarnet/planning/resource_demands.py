@@ -16,8 +16,8 @@ from iarnet.models.variables import SECRET_REFERENCE
 from iarnet.models.workflow_io import SelectProvidersRequest
 
 
-def placement_demand(component: Component, builder_architecture: str = "") -> PlacementDemand:
-    """Return a component's placement demand. An image built from source has `builder_architecture`."""
+def placement_demand(component: Component, architectures: tuple[str, ...] = ()) -> PlacementDemand:
+    """Return a component's placement demand. `architectures` are those of its image, if known."""
     if not component.replicas:  # nothing runs, so nothing may split the application or refuse it
         return PlacementDemand(component=component.name, resources=component.resources, replicas=0)
     refusal = find_component_refusal(component)
@@ -29,7 +29,7 @@ def placement_demand(component: Component, builder_architecture: str = "") -> Pl
         needs_publish=any(p.publish != "no" for p in component.ports),
         # Secret application variables appear as references, in any field that a Compose file can interpolate.
         needs_secrets=bool(component.secret_names or SECRET_REFERENCE.search(component.model_dump_json())),
-        architecture=builder_architecture if component.build else "",
+        architectures=architectures,
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
         peer_refusal=refusal.request if refusal else "",
         constraints=component.placement or PlacementConstraints(),

@@ -24,6 +24,7 @@ from iarnet.models.instance import (
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
+from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 
 LOCAL_PROVIDER_ID = "local-docker"
@@ -51,6 +52,19 @@ class IdentifiedImageSource(ImageSource, Protocol):
 
 
 @runtime_checkable
+class ImageCatalog(Protocol):
+    """An image source that knows the CPU architectures of images, by Go's names such as `arm64`."""
+
+    async def list_architectures(self, image: str) -> tuple[str, ...]:
+        """Return the architectures that the source or the image's registry has; none if unknown. Never raises."""
+        ...
+
+    async def has_image_for(self, image: str, architecture: str) -> bool:
+        """Return whether the source has the image, unless it pulled it for another architecture."""
+        ...
+
+
+@runtime_checkable
 class LayerSource(IdentifiedImageSource, Protocol):
     """A source of one image that sends only the layers which a provider asks for."""
 
@@ -58,8 +72,13 @@ class LayerSource(IdentifiedImageSource, Protocol):
         """Return the image's configuration, which is untrusted."""
         ...
 
-    async def download_layer(self, index: int, digest: str, file: IO[bytes]) -> None:
-        """Append an uncompressed layer to `file`. Raises `ImageUnavailable` unless its content has this digest."""
+    async def download_layer(self, index: int, digest: str, file: IO[bytes], max_bytes: int) -> None:
+        """Append an uncompressed layer to `file`.
+
+        Raises:
+            ImageUnavailable: Its content does not have this digest.
+            InsufficientCapacity: It is larger than `max_bytes`.
+        """
         ...
 
 
@@ -322,19 +341,19 @@ class ProviderPartition(ContainerProvider, Protocol):
     async def interrupt(self, app: str, epoch: int) -> None:
         """Stop all that runs for an application, without waiting for its deployments. Those before `epoch` fail."""
 
-    async def remove_images(self) -> None:
-        """Remove the member's images, except those that an instance uses."""
+    async def remove_images(self, *, keep_pending: bool = False) -> None:
+        """Remove the member's images, except those that an instance uses.
+
+        With `keep_pending`, also keep those that were requested and not yet deployed, whether complete or not.
+        """
 
 
 @runtime_checkable
 class Shareable(Protocol):
     """A provider that can run the instances of other members."""
 
-    def create_partition(self, owner: str, secrets: SecretReader, shared_images: Sequence[str]) -> ProviderPartition:
-        """Return a provider on the same platform that sees and changes only the objects and images of `owner`.
-
-        `shared_images` has patterns of this provider's own images that it may use too.
-        """
+    def create_partition(self, owner: str, secrets: SecretReader, images: ImagePolicy) -> ProviderPartition:
+        """Return a provider on the same platform that sees and changes only the objects and images of `owner`."""
 
 
 class ProviderFactory(Protocol):

@@ -6,7 +6,23 @@ A `get_` function serves callers that can do without the protocol. A `require_` 
 from typing import cast
 
 from iarnet.errors import ProviderRefused
-from iarnet.providers.base import AppNetworks, Exec, HostPorts, ImageStore, PortInspection, Provider
+from iarnet.providers.base import (
+    AppNetworks,
+    Exec,
+    HostPorts,
+    ImageCatalog,
+    ImageSource,
+    ImageStore,
+    PortInspection,
+    Provider,
+)
+
+
+async def can_supply_image(source: ImageSource | None, image: str, architecture: str) -> bool:
+    """Return whether a provider with this architecture ("" if unknown) should take an image from `source`."""
+    if architecture and isinstance(source, ImageCatalog):
+        return await source.has_image_for(image, architecture)
+    return source is not None and await source.has_image(image)
 
 
 def get_image_store(provider: Provider) -> ImageStore | None:

@@ -34,6 +34,7 @@ LeaseHook = Callable[[PeerLease], Awaitable[None]]
 
 _MAX_RENEWAL_INTERVAL_S = 60.0
 _RESTART_GRACE_S = 300.0
+_IMAGE_RETENTION_S = 3600.0
 _IDLE_WAIT_S = 30.0
 _EVICTION_WAIT_S = 25.0
 _VOLUME_LISTING_TIMEOUT_S = 5.0
@@ -130,6 +131,20 @@ class LeaseService:
                     return
                 await self._end(lease, "released", "was removed by its controller")
         await self._notify(lease)
+
+    def schedule_image_cleanup(self, scope: Scope) -> None:
+        """Remove a scope's images in an hour, unless it has a lease by then. Images arrive before their lease."""
+        partition = self.partitions.get(scope)
+
+        async def remove_images() -> None:
+            await asyncio.sleep(min(_IMAGE_RETENTION_S, self.policy.abandon_after_s))
+            with suppress(IarnetError):  # the end of the scope's next lease removes them instead
+                if not any(each.is_open for each in await self.list_scope(scope)):
+                    await partition.provider.remove_images()
+
+        if partition.image_cleanup:
+            partition.image_cleanup.cancel()
+        partition.image_cleanup = asyncio.create_task(remove_images())
 
     async def list_scope(self, scope: Scope) -> list[PeerLease]:
         """Return the leases in a scope, open or not."""
@@ -295,8 +310,10 @@ class LeaseService:
             await self.accounting.release_all(lease)
             await self._secrets.delete(lease_secret_prefix(lease.id))
             others = await self.list_scope(lease.scope)
-            if lease.state != "released" and not any(each.is_open for each in others):
-                await partition.provider.remove_images()
+            if not any(each.is_open for each in others):
+                # A controller that is still there may be about to deploy an image, or to resume its transfer.
+                await partition.provider.remove_images(keep_pending=lease.state == "released")
+                self.schedule_image_cleanup(lease.scope)
             lease = await self._save(lease, is_cleaned_up=True)
             async with self._cleaned_up:
                 self._cleaned_up.notify_all()

@@ -26,6 +26,7 @@ class Partition:
         shared: The provider as this node uses it.
         provider: The provider for the scope's objects, whose label is `owner`.
         usage: The last measured usage of the scope's instances.
+        image_cleanup: The task that will remove the scope's images if it has no lease by then.
     """
 
     owner: str
@@ -33,6 +34,7 @@ class Partition:
     provider: ProviderPartition
     secrets: BorrowerSecrets
     usage: Resources = field(default_factory=Resources)
+    image_cleanup: asyncio.Task[None] | None = None
     _locks: WeakValueDictionary[str, asyncio.Lock] = field(default_factory=WeakValueDictionary)
 
     def lock(self, instance: str) -> asyncio.Lock:
@@ -101,4 +103,7 @@ class Partitions:
     async def aclose(self) -> None:
         """Close all partitions. Their instances keep running."""
         while self._partitions:
-            await self._partitions.popitem()[1].provider.aclose()
+            partition = self._partitions.popitem()[1]
+            if partition.image_cleanup:
+                partition.image_cleanup.cancel()
+            await partition.provider.aclose()

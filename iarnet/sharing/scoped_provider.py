@@ -155,7 +155,11 @@ class ScopedProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Load or pull an image into the scope."""
-        await self._provider.ensure_image(image, source)
+        self._leases.schedule_image_cleanup(self._scope.scope)  # postpones one that is about to run
+        try:
+            await self._provider.ensure_image(image, source)
+        finally:
+            self._leases.schedule_image_cleanup(self._scope.scope)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the volume paths of one of the scope's images, or None."""

@@ -94,10 +94,12 @@ class PeerHarness:
         return "remote:1", SingleImageSource("remote:1", [create_archive("remote:1", [b"layer"])])
 
 
-def create_archive(tag: str, layers: Sequence[bytes], labels: Mapping[str, str] | None = None) -> bytes:
+def create_archive(
+    tag: str, layers: Sequence[bytes], labels: Mapping[str, str] | None = None, *, architecture: str = "amd64"
+) -> bytes:
     """Return a `docker save` archive of an image with these layers."""
     digests = [f"sha256:{hashlib.sha256(layer).hexdigest()}" for layer in layers]
-    config = {"architecture": "amd64", "os": "linux", "config": {"Labels": labels}}
+    config = {"architecture": architecture, "os": "linux", "config": {"Labels": labels}}
     file = io.BytesIO()
     image = LayeredImage(
         file, json.dumps(config | {"rootfs": {"type": "layers", "diff_ids": digests}}).encode(), [tag]

@@ -15,6 +15,7 @@ from iarnet.models.component import EnvVar
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import MIB, Resources
+from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.providers.base import Provider
 from iarnet.providers.docker.container_spec import OWNER_LABEL, container_config
@@ -256,7 +257,7 @@ class DockerHarness:
         access: EngineAccess | None = None,
         shared_images: tuple[str, ...] | None = None,
     ) -> None:
-        self._shared_images = shared_images
+        self.image_policy = None if shared_images is None else ImagePolicy(1 << 30, shared_images)
         self.allowlist = NO_PRIVATE_HOSTS
         self.url = url
         self._access = access or EngineAccess(
@@ -287,7 +288,7 @@ class DockerHarness:
             secrets=PlainSecrets(),
             gateway=True,
             gateway_image=gateway_image,
-            shared_images=self._shared_images,
+            image_policy=self.image_policy,
             allowlist=self.allowlist,
         )
         self.providers.append(provider)
@@ -371,7 +372,7 @@ class DockerHarness:
         for listener in self._sockets:
             listener.close()
         await self._call(sweep, self.client, self.owner)
-        if self._shared_images is not None:
+        if self.image_policy:
             await self._call(remove_borrowed_images, self.client, self.owner)
         for tag in self.image_tags:
             if await self._call(self.client.images, tag):

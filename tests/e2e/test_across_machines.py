@@ -57,7 +57,7 @@ def network(tmp_path_factory: pytest.TempPathFactory, docker_url: str, shop_url:
         repository = Path(httpx.URL(shop_url).path)
         images = [IMAGE, *asyncio.run(shop.build_images(repository, docker_url, {}, print))]
         settings = {
-            "IARNET_SHARING__IMAGES": "*",
+            "IARNET_SHARING__IMAGES": "*,iarnet/*",
             "IARNET_NETWORK__TRUST": "node1,node2,node3",
             "IARNET_DOCKER__PUBLISH_PORTS": "20000-20999",
         }

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import bz2
 import gzip
 import hashlib
 import io
@@ -17,8 +18,10 @@ from pathlib import Path
 
 import pytest
 
-from iarnet.errors import ImageUnavailable, ProviderUnavailable
-from iarnet.providers.docker.borrowed_images import name_borrowed_image
+from iarnet.errors import ImageUnavailable, InsufficientCapacity, ProviderRefused, ProviderUnavailable
+from iarnet.models.resources import MIB
+from iarnet.models.sharing import ImagePolicy
+from iarnet.providers.docker.borrowed_images import name_borrowed_image, name_borrower_repository
 from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
 from iarnet.providers.peer.provider import PeerProvider
 from iarnet.runtime.ssrf_guard import HostAllowlist
@@ -42,6 +45,26 @@ class Lender:
     second: PeerProvider
     sent: list[int] = field(default_factory=list)
     fail_at: int | None = None
+
+    def set_policy(self, *shared: str, storage_bytes: int = 1 << 30) -> None:
+        """Change what the first borrower may have."""
+        self.harness.image_policy = ImagePolicy(storage_bytes, shared)
+        self.harness.provider = self.harness.restarted()
+
+    async def count_tags(self) -> int:
+        """Count the first borrower's tags, including those of incomplete images."""
+        repository = name_borrower_repository(self.harness.owner)
+        images = await asyncio.to_thread(self.harness.client.images, repository)
+        return sum(tag.startswith(repository) for image in images for tag in image["RepoTags"])
+
+
+class IdentifiedSource(SingleImageSource):
+    def __init__(self, id: str, archive: bytes) -> None:
+        super().__init__(NAME, [archive])
+        self._id = id
+
+    async def get_image_id(self, image: str) -> str:
+        return self._id
 
 
 @pytest.fixture
@@ -87,15 +110,110 @@ async def test_sends_only_missing_layers(lender: Lender) -> None:
     assert lender.sent == [0, 1, 2]
 
 
-async def test_image_with_a_known_id_is_not_exported(lender: Lender) -> None:
+async def test_shared_image_is_not_exported(lender: Lender) -> None:
     id = (await asyncio.to_thread(lender.harness.client.inspect_image, IMAGE))["Id"]
-
-    class IdentifiedSource(SingleImageSource):
-        async def get_image_id(self, image: str) -> str:
-            return str(id)
-
-    await lender.first.ensure_image(NAME, IdentifiedSource(NAME, [b"not an archive"]))
+    source = IdentifiedSource(id, b"not an archive")
+    with pytest.raises(ImageUnavailable, match="archive is invalid"):
+        await lender.first.ensure_image(NAME, source)
+    lender.set_policy(IMAGE)
+    await lender.first.ensure_image(NAME, source)
     assert await lender.first.list_image_volume_paths(NAME) == []
+
+
+async def test_digests_do_not_replace_the_content(lender: Lender) -> None:
+    secret = create_layer()
+    archive = create_archive(NAME, [secret])
+    await lender.second.ensure_image(NAME, SingleImageSource(NAME, [archive]))
+    id = f"sha256:{hashlib.sha256(ImageArchive(io.BytesIO(archive)).config).hexdigest()}"
+    lender.set_policy("*")
+    for stolen in (archive, create_archive(NAME, [secret, create_layer()])):
+        with pytest.raises(ImageUnavailable, match=r"Layer 1 .* is corrupt"):
+            await lender.first.ensure_image(NAME, IdentifiedSource(id, stolen.replace(secret[600:632], bytes(32))))
+    assert await lender.count_tags() == 0
+    await lender.first.ensure_image(NAME, IdentifiedSource(id, archive))
+    assert await lender.first.list_image_volume_paths(NAME) == []
+
+
+async def test_built_image_is_shared_only_by_an_explicit_pattern(lender: Lender) -> None:
+    built, client = f"iarnet/{lender.harness.app}:{'0' * 16}", lender.harness.client
+    lender.harness.image_tags.append(built)
+    archive = create_archive(built, [create_layer()], {"iarnet.app": lender.harness.app})
+    await asyncio.to_thread(lambda: list(client.load_image(archive)))
+    source = IdentifiedSource((await asyncio.to_thread(client.inspect_image, built))["Id"], b"not an archive")
+    lender.set_policy("*")
+    with pytest.raises(ImageUnavailable, match="archive is invalid"):
+        await lender.first.ensure_image(NAME, source)
+    lender.set_policy("iarnet/*")
+    await lender.first.ensure_image(NAME, source)
+
+
+async def test_limit_removes_unused_images_and_refuses_what_does_not_fit(lender: Lender) -> None:
+    running = f"iarnet-test/{lender.harness.app}:running"
+    chunks = await asyncio.to_thread(build_and_export, lender.harness.client, running)
+    await lender.first.ensure_image(running, SingleImageSource(running, chunks))
+    instance = await lender.first.deploy(instance_spec(lender.harness, image=running, owner=BORROWER))
+    tag = name_borrowed_image(lender.harness.owner, running)
+    lender.set_policy(
+        storage_bytes=(await asyncio.to_thread(lender.harness.client.inspect_image, tag))["Size"] + 2 * MIB
+    )
+
+    for name in ("iarnet-test/old:1", "iarnet-test/new:1"):
+        await lender.first.ensure_image(name, create_source([create_layer()], name))
+    assert await lender.first.list_image_volume_paths("iarnet-test/old:1") is None
+    large = create_source([create_layer(), create_layer()])
+    with pytest.raises(InsufficientCapacity, match="exceeds the limit on images per peer") as error:
+        await lender.first.ensure_image(NAME, large)
+    assert "sharing.image_storage" in error.value.hint
+    assert await lender.count_tags() == 1
+    assert (await lender.first.restart(instance.name)).state == "running"
+    await lender.second.ensure_image(NAME, large)
+
+
+async def test_limit_counts_layers_that_are_not_sent(lender: Lender) -> None:
+    lender.set_policy(storage_bytes=2 * MIB)
+    base = create_layer()
+    await lender.first.ensure_image("iarnet-test/base:1", create_source([base], "iarnet-test/base:1"))
+    with pytest.raises(InsufficientCapacity, match="exceeds the limit on images per peer"):
+        await lender.first.ensure_image(NAME, create_source([base, create_layer()]))
+    assert (lender.sent, await lender.count_tags()) == ([0, 1], 1)
+
+
+async def test_layer_that_the_engine_would_decompress_is_refused(lender: Lender) -> None:
+    with pytest.raises(ImageUnavailable, match="not an uncompressed tar archive"):
+        await lender.first.ensure_image(NAME, create_source([bz2.compress(bytes(MIB))]))
+
+
+async def test_cleanup_removes_an_incomplete_image_unless_it_may_be_resumed(lender: Lender) -> None:
+    lender.fail_at = 2
+    with pytest.raises(ProviderUnavailable):
+        await lender.first.ensure_image(NAME, create_source([create_layer() for _ in range(3)]))
+    provider = lender.harness.providers[-1]
+    await provider.remove_images(keep_pending=True)
+    assert await lender.count_tags() == 1
+    await provider.remove_images()
+    assert await lender.count_tags() == 0
+
+
+async def test_image_for_another_architecture_does_not_start(lender: Lender) -> None:
+    await lender.first.ensure_image(
+        NAME, SingleImageSource(NAME, [create_archive(NAME, [create_layer()], architecture="s390x")])
+    )
+    with pytest.raises(ProviderRefused, match="is built for s390x, but the provider is"):
+        await lender.first.deploy(instance_spec(lender.harness, image=NAME, owner=BORROWER))
+    assert await lender.first.list_managed_objects(BORROWER) == []
+
+
+async def test_borrower_cannot_pull_from_a_registry_of_its_choice(
+    lender: Lender, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def resolve_as_public(*_: object, **__: object) -> None:
+        return None
+
+    monkeypatch.setattr("iarnet.docker_engine.registries.resolve_host_addresses", resolve_as_public)
+    with run_registry() as registry:
+        registry.is_private = False
+        with pytest.raises(ImageUnavailable, match="Peers may not pull"):
+            await lender.first.ensure_image(f"{registry.address}/app:1")
 
 
 async def test_corrupt_layer_is_refused(lender: Lender) -> None:
@@ -142,6 +260,7 @@ async def test_release_removes_the_images_built_for_the_application(lender: Lend
 async def test_runs_an_image_that_an_engine_exported(lender: Lender) -> None:
     image = f"iarnet-test/{lender.harness.app}:exported"
     source = SingleImageSource(image, await asyncio.to_thread(build_and_export, lender.harness.client, image))
+    lender.set_policy(IMAGE)
     await lender.first.ensure_image(image, source)
     assert len(lender.sent) == 3, "the engine has the layers of the base image"
     instance = await lender.first.deploy(instance_spec(lender.harness, image=image, owner=BORROWER))
@@ -191,6 +310,7 @@ async def test_borrower_pulls_without_the_owners_credentials(
             await asyncio.to_thread(owner.client.remove_image, image)
             await lender.first.ensure_image(image)
             assert await lender.first.list_image_volume_paths(image) == []
+            assert await asyncio.to_thread(owner.client.images, image) == [], "only the borrower's tag keeps it"
 
 
 @dataclass

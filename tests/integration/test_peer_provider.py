@@ -77,6 +77,7 @@ async def test_untrusted_peer_gets_no_spec_with_secrets(pair: PeerPair) -> None:
 async def test_dispatcher_refuses_invalid_payloads(pair: PeerPair) -> None:
     provider, memory = lend(pair)
     spec = create_spec().model_dump(mode="json")
+    host_mount = {"name": "/etc", "path": "/host"}
     cases = [
         ("inspect", b"\xff", "InvalidInput"),
         ("inspect", b"[" * 100_000, "InvalidInput"),
@@ -85,6 +86,8 @@ async def test_dispatcher_refuses_invalid_payloads(pair: PeerPair) -> None:
         ("remove", json.dumps({"name": NAME, "epoch": 2**70}).encode(), "InvalidInput"),
         ("release", b'{"app": "shop", "epoch": 1, "volumes": ["a/../../b"]}', "InvalidInput"),
         ("deploy", json.dumps({"spec": spec | {"privileged": True}}).encode(), "InvalidInput"),
+        ("deploy", json.dumps({"spec": spec | {"volumes": [host_mount]}}).encode(), "InvalidInput"),
+        ("deploy", json.dumps({"spec": spec | {"container": {"binds": ["/:/host"]}}}).encode(), "InvalidInput"),
         ("deploy", json.dumps({"spec": spec, "secrets": {"key": ["hunter2"]}}).encode(), "InvalidInput"),
         ("deploy", b" " * (MAX_ARGUMENT_BYTES + 1), "PayloadTooLarge"),
     ]
@@ -118,6 +121,19 @@ async def test_refuses_invalid_replies(pair: PeerPair) -> None:
     forge_reply(pair, "deploy", {"result": INSTANCE})
     with pytest.raises(ProviderRefused, match="does not match its spec"):
         await provider.deploy(create_spec())
+
+
+async def test_refuses_an_impossible_capacity(pair: PeerPair) -> None:
+    provider, _ = lend(pair)
+    honest = (await provider.capacity()).model_dump(mode="json")
+    for lie in (
+        {"available": {"memory_bytes": 2**50}},
+        {"used": {"cpu_millis": -1}},
+        {"total": {"cpu_millis": 2**70}},
+    ):
+        forge_reply(pair, "capacity", {"result": honest | lie})
+        with pytest.raises(ProviderRefused, match="invalid reply"):
+            await provider.capacity()
 
 
 async def test_refuses_an_endless_log(pair: PeerPair) -> None:

@@ -27,6 +27,7 @@ from iarnet.models.resources import MIB, Resources
 from iarnet.models.sharing import PeerLease
 from iarnet.models.variables import format_secret_reference
 from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.providers.docker.borrowed_images import name_borrower_repository
 from iarnet.sharing.scoped_provider import MemberScope
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.workflows.owner_node import CAPACITY, OwnerNode, build_spec, clock, open_owner, until
@@ -39,6 +40,13 @@ DATA = (Volume(name="data", path="/data"),)
 async def list_objects(scope: MemberScope) -> list[tuple[str, str]]:
     found = await scope.partition.provider.list_managed_objects(scope.owner)
     return sorted((each.kind, each.app if each.kind == "network" else each.name) for each in found)
+
+
+def list_image_tags(scope: MemberScope) -> list[str]:
+    with closing(docker.APIClient(engine_url(), version="auto")) as engine:
+        return [
+            tag for tag in engine.inspect_image(IMAGE)["RepoTags"] if name_borrower_repository(scope.owner) in tag
+        ]
 
 
 async def get_lease(node: OwnerNode) -> PeerLease:
@@ -176,6 +184,19 @@ async def test_released_lease_leaves_nothing(client: Client, tmp_path: Path) -> 
         assert await node.leases.list_statuses() == []
         assert await list_objects(scope) == []
         assert await list_event_kinds(node) == ["lease.granted", "lease.released"]
+        assert list_image_tags(scope) == []
+
+
+async def test_image_without_a_lease_is_removed(client: Client, tmp_path: Path) -> None:
+    async with open_owner(client, tmp_path, abandon_after_s=1) as node, node.run():
+        scope = await node.get_scope()
+        await scope.provider.ensure_image(IMAGE)
+        assert list_image_tags(scope)
+
+        async def is_removed() -> bool:
+            return not list_image_tags(scope)
+
+        await until(is_removed)
 
 
 @pytest.mark.slow

@@ -4,7 +4,7 @@ from temporalio.client import Client
 
 from activities.leases import notify_lease_workflow
 from iarnet.config.settings import Settings
-from iarnet.models.sharing import PeerLease, SharingPolicy
+from iarnet.models.sharing import ImagePolicy, PeerLease, SharingPolicy
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.leases import LeaseService
@@ -47,7 +47,7 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         resources=sharing.to_resources(),
         instances=sharing.instances,
         applications=sharing.applications,
-        images=sharing.images,
+        images=ImagePolicy(sharing.image_storage_bytes, sharing.images, sharing.registries),
         abandon_after_s=sharing.abandon_after_s,
         host_ports=settings.docker.port_range,
         network_pool=settings.docker.network_pool,

@@ -25,7 +25,7 @@ _BIND_SERVICE = 10
 """The bit of CAP_NET_BIND_SERVICE in Linux's capability.h."""
 
 _UNPRIVILEGED = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
-_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm"}
+_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64", "armv7l": "arm", "armv6l": "arm", "i686": "386"}
 
 
 async def check_engine_health(
@@ -61,12 +61,17 @@ async def check_engine_health(
     )
 
 
+def parse_architecture(info: dict[str, Any]) -> str:
+    """Return the CPU architecture in `docker info` data, by the name that images use."""
+    machine: str = info["Architecture"]
+    return _ARCHITECTURES.get(machine, machine)
+
+
 def _detected_fields(info: dict[str, Any], *, gateway: bool, lowest_port: int = 1) -> dict[str, Any]:
-    machine = info["Architecture"]
     capabilities = ProviderCapabilities(
         gpu="nvidia" in (info.get("Runtimes") or {}), gateway=gateway, tunnels=gateway, lowest_port=lowest_port
     )
-    return {"architecture": _ARCHITECTURES.get(machine, machine), "capabilities": capabilities}
+    return {"architecture": parse_architecture(info), "capabilities": capabilities}
 
 
 def lowest_bindable_port() -> int:

@@ -24,6 +24,8 @@ DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _CHUNK = 1 << 20
 _MAX_LAYERS = 256
 _GZIP_MAGIC = b"\x1f\x8b"
+# gzip, bzip2, xz and Zstandard, including its skippable frames
+_COMPRESSION_MAGIC = re.compile(rb"\x1f\x8b|BZh|\xfd7zXZ\x00|\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18")
 _BLOCK = tarfile.BLOCKSIZE
 
 
@@ -72,6 +74,11 @@ class LayeredImage:
         """Return whether the file holds a layer."""
         return index in self._layers
 
+    def is_compressed(self, index: int) -> bool:
+        """Return whether an engine would decompress a layer in the file."""
+        self._archive.seek(self._layers[index].offset)
+        return _COMPRESSION_MAGIC.match(self._archive.read(8)) is not None
+
     @property
     def layer_count(self) -> int:
         """The number of layers."""
@@ -85,20 +92,20 @@ class LayeredImage:
         """Stream an archive of the image with all its layers."""
         return self._read_archive(self.layer_count, range(self.layer_count))
 
-    def read_partial(self, depth: int, *, include_layer: bool) -> Iterator[bytes]:
+    def read_partial(self, depth: int, *, include_layer: bool, tag: str = "") -> Iterator[bytes]:
         """Stream the archive of an image that consists of the first `depth` layers.
 
         The archive contains the data of only the last of these layers, or of none without `include_layer`. With all
-        layers it describes the original image; with fewer, an untagged image with a deterministic ID.
+        layers it describes the original image; with fewer, an image with a deterministic ID and at most `tag`.
         """
-        return self._read_archive(depth, [depth - 1] if include_layer else [])
+        return self._read_archive(depth, [depth - 1] if include_layer else [], tag)
 
-    def _read_archive(self, depth: int, included: Sequence[int]) -> Iterator[bytes]:
+    def _read_archive(self, depth: int, included: Sequence[int], partial_tag: str = "") -> Iterator[bytes]:
         config, last = self._partial_config(depth), depth == self.layer_count
         manifest = [
             {
                 "Config": "config.json",
-                "RepoTags": self._tags if last else None,
+                "RepoTags": self._tags if last else ([partial_tag] if partial_tag else None),
                 "Layers": [f"{number}.tar" for number in range(depth)],
             }
         ]

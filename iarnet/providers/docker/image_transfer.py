@@ -18,7 +18,7 @@ from docker.utils.json_stream import json_stream
 from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.raw_requests import send_engine_request
 from iarnet.errors import Conflict, ImageUnavailable, ProviderError, ProviderRefused, ProviderUnavailable
-from iarnet.providers.base import ImageSource, LayerSource
+from iarnet.providers.base import ImageSource
 from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
 
 
@@ -37,31 +37,8 @@ async def transfer_image(engine: DockerEngineClient, image: str, source: ImageSo
             raise
         except (ProviderError, ProviderRefused):
             # The engine requires all layers in one archive, or a layer was removed during the transfer.
-            await _load(engine, saved.read_all())
+            await load_archive(engine, saved.read_all())
         await _remove_partial_images(engine, saved)
-
-
-async def transfer_layers(engine: DockerEngineClient, tag: str, source: LayerSource) -> None:
-    """Load an image as `tag`, and download only the layers that the engine lacks. Raises like `transfer_image`.
-
-    The archives are written here, so the source can neither choose a tag nor add a second image.
-    """
-    with TemporaryFile() as file:
-        image = LayeredImage(file, await source.read_config(), [tag])
-
-        async def download(index: int) -> None:
-            if not image.has_layer(index):
-                with image.append_layer(index):
-                    await source.download_layer(index, image.digests[index], file)
-
-        for index in range(await _count_present_layers(engine, image), image.layer_count):
-            await download(index)
-            if not await _try_load(engine, image.read_partial(index + 1, include_layer=True)):
-                for each in range(image.layer_count):
-                    await download(each)
-                await _load(engine, image.read_complete())
-                break
-        await _remove_partial_images(engine, image)
 
 
 async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None:
@@ -72,7 +49,7 @@ async def _download(archive: IO[bytes], source: ImageSource, image: str) -> None
 async def _load_missing_layers(engine: DockerEngineClient, saved: ImageArchive) -> None:
     present = await _count_present_layers(engine, saved)
     for depth in range(present + 1, saved.layer_count + 1):
-        await _load(engine, saved.read_partial(depth, include_layer=True))
+        await load_archive(engine, saved.read_partial(depth, include_layer=True))
 
 
 async def _count_present_layers(engine: DockerEngineClient, saved: LayeredImage) -> int:
@@ -80,7 +57,7 @@ async def _count_present_layers(engine: DockerEngineClient, saved: LayeredImage)
     present, missing = 0, saved.layer_count + 1
     middle = saved.layer_count
     while present + 1 < missing:
-        if await _try_load(engine, saved.read_partial(middle, include_layer=False)):
+        if await try_load_archive(engine, saved.read_partial(middle, include_layer=False)):
             present = middle
         else:
             missing = middle
@@ -88,9 +65,12 @@ async def _count_present_layers(engine: DockerEngineClient, saved: LayeredImage)
     return present
 
 
-async def _try_load(engine: DockerEngineClient, archive: Iterator[bytes]) -> bool:
+async def try_load_archive(
+    engine: DockerEngineClient, archive: Iterator[bytes], *, interruptible: bool = True
+) -> bool:
+    """Load an archive, and return whether the engine accepted it. Raises `ProviderUnavailable`."""
     try:
-        await _load(engine, archive)
+        await load_archive(engine, archive, interruptible=interruptible)
     except ProviderUnavailable:
         raise
     except (ProviderError, ProviderRefused):
@@ -98,8 +78,9 @@ async def _try_load(engine: DockerEngineClient, archive: Iterator[bytes]) -> boo
     return True
 
 
-async def _load(engine: DockerEngineClient, archive: Iterator[bytes]) -> None:
-    await engine.query(lambda c: _send(c, archive))
+async def load_archive(engine: DockerEngineClient, archive: Iterator[bytes], *, interruptible: bool = True) -> None:
+    """Load an archive; unless `interruptible`, a cancellation waits for that. Raises `ProviderError`."""
+    await (engine.query if interruptible else engine.call)(lambda c: _send(c, archive))
 
 
 def _send(client: docker.APIClient, archive: Iterator[bytes]) -> None:

@@ -8,6 +8,7 @@ from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.registries import pull_image, require_allowed_registry
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
 from iarnet.providers.base import ImageSource
+from iarnet.providers.capabilities import can_supply_image
 from iarnet.providers.docker.image_transfer import transfer_image
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
@@ -37,10 +38,13 @@ class ImageFetcher:
         self._pull_timeout_s = pull_timeout_s
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
-    async def ensure(self, image: str, source: ImageSource | None, allowlist: HostAllowlist | None = None) -> None:
+    async def ensure(
+        self, image: str, source: ImageSource | None, allowlist: HostAllowlist | None = None, architecture: str = ""
+    ) -> None:
         """Load the image from `source` or pull it, unless the engine has it.
 
         `allowlist` holds the private registries that may be used; None allows all, for an image of the node's own.
+        `architecture` is the engine's, if known.
 
         Raises:
             ImageUnavailable: The image can't be loaded or pulled.
@@ -49,15 +53,19 @@ class ImageFetcher:
         """
         if await self._engine.has_image(image):
             return
-        async with self._locks.setdefault(image, asyncio.Lock()):
+        async with self.lock(image):
             if await self._engine.has_image(image):
                 return
-            if source is not None and await source.has_image(image):
+            if source is not None and await can_supply_image(source, image, architecture):
                 await self._load(image, source)
                 return
             if allowlist is not None:
                 await require_allowed_registry(image, allowlist)
             await self.pull(image)
+
+    def lock(self, image: str) -> asyncio.Lock:
+        """Return the lock that is held while an image name is fetched."""
+        return self._locks.setdefault(image, asyncio.Lock())
 
     async def _load(self, image: str, source: ImageSource) -> None:
         await transfer_image(self._engine, image, source)

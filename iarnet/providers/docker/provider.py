@@ -24,10 +24,12 @@ from iarnet.errors import (
 )
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.image import can_execute
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
+from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
@@ -47,7 +49,7 @@ from iarnet.providers.docker.container_spec import (
     list_image_volume_paths,
     rewrite_fixed_addresses,
 )
-from iarnet.providers.docker.engine_info import check_engine_health
+from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence
 from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
 from iarnet.providers.docker.images import ImageFetcher
@@ -95,7 +97,7 @@ class DockerProvider:
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
         route_image: Image with Perl that adds service addresses where this process can't.
-        shared_images: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
+        image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         clock: Returns the Unix time in seconds.
     """
 
@@ -113,7 +115,7 @@ class DockerProvider:
         gateway_image: GatewayImage | None = None,
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
         route_image: str = DEFAULT_BASE_IMAGE,
-        shared_images: Sequence[str] | None = None,
+        image_policy: ImagePolicy | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
@@ -139,7 +141,7 @@ class DockerProvider:
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine)
         self._borrowed_images = (
-            None if shared_images is None else BorrowedImages(self._slow_engine, owner, shared_images, allowlist)
+            BorrowedImages(self._slow_engine, owner, image_policy, allowlist) if image_policy else None
         )
         self._routes = LocalRoutes(self._engine, self._images, self._names, route_image)
         self._networks = DockerNetworks(self._engine, self._names, network_pool, self._routes)
@@ -158,7 +160,7 @@ class DockerProvider:
         if self._borrowed_images:
             await self._borrowed_images.ensure(image, source)
         else:
-            await self._images.ensure(image, source, self._allowlist)
+            await self._images.ensure(image, source, self._allowlist, self.info.architecture)
 
     async def deploy(self, spec: InstanceSpec) -> Instance:
         """Adopt the instance's container, or create and start it with its network and volumes."""
@@ -324,7 +326,7 @@ class DockerProvider:
         self.info = self.info.model_copy(update=detected)
         return health
 
-    def create_partition(self, owner: str, secrets: SecretReader, shared_images: Sequence[str]) -> "DockerProvider":
+    def create_partition(self, owner: str, secrets: SecretReader, images: ImagePolicy) -> "DockerProvider":
         """Return a provider for another member's objects. It has its own threads, and shares the gateway."""
         partition = DockerProvider(
             self.info,
@@ -337,9 +339,11 @@ class DockerProvider:
             gateway_image=self._gateway_image,
             allowlist=self._allowlist,
             route_image=self._route_image,
-            shared_images=shared_images,
+            image_policy=images,
             clock=self._clock,
         )
+        if partition._borrowed_images:
+            partition._borrowed_images.lock_name = self._images.lock
         partition.gateway_container = self.gateway_container
         partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
         return partition
@@ -364,10 +368,10 @@ class DockerProvider:
         running = await self._engine.query(lambda c: c.containers(filters={"label": labels}))
         await asyncio.gather(*map(end_container, running))
 
-    async def remove_images(self) -> None:
+    async def remove_images(self, *, keep_pending: bool = False) -> None:
         """Remove the tags of a partition's images."""
         if self._borrowed_images:
-            await self._borrowed_images.remove_all()
+            await self._borrowed_images.remove_all(keep_pending=keep_pending)
 
     async def ensure_gateway_image(self, source: ImageSource) -> None:
         """Fetch the gateway container's base image. Raises `ImageUnavailable` or `ProviderError`."""
@@ -415,6 +419,7 @@ class DockerProvider:
     async def _create(self, spec: InstanceSpec) -> Instance:
         image = await self._require_image(spec.image)
         self._require_image_access(spec, image)
+        await self._require_architecture(spec, (image or {}).get("Architecture", ""))
         address_count = max(spec.gateway_hosts.values(), default=0) + 1
         addresses = dict(enumerate((await self.ensure_network(spec.app, address_count, spec.network_size)).addresses))
         mounts, notes = await self._volumes.ensure(spec, image or {})
@@ -463,6 +468,21 @@ class DockerProvider:
         if self._borrowed_images:
             return await self._borrowed_images.require_image(image)
         return await self._engine.inspect_image(image)
+
+    async def _require_architecture(self, spec: InstanceSpec, architecture: str) -> None:
+        """Refuse an image for another CPU, whose container would only exit with "exec format error"."""
+        if not architecture or can_execute(self.info.architecture, architecture):
+            return
+        info = await self._engine.query(lambda c: c.info())
+        actual = parse_architecture(info)
+        # Docker Desktop emulates other architectures without any setup.
+        if not can_execute(actual, architecture) and info.get("OperatingSystem") != "Docker Desktop":
+            raise ProviderRefused(
+                f"Image {spec.image} of {spec.component} is built for {architecture}, but the provider is {actual}.",
+                where=f"{spec.component}.image",
+                component=spec.component,
+                hint=f"Use an image that is built for {actual}, or a provider with the architecture {architecture}.",
+            )
 
     def _require_image_access(self, spec: InstanceSpec, image: dict[str, Any] | None) -> None:
         if problem := find_image_access_problem(spec.app, spec.image, image):

@@ -15,11 +15,11 @@ from typing import IO, Literal
 
 from pydantic import Field
 
-from iarnet.errors import ImageUnavailable
+from iarnet.errors import ImageUnavailable, InsufficientCapacity
 from iarnet.models.base import Value
 from iarnet.network.base import PeerStream
 from iarnet.providers.base import IdentifiedImageSource, ImageSource
-from iarnet.providers.capabilities import get_image_store
+from iarnet.providers.capabilities import can_supply_image, get_image_store
 from iarnet.providers.docker.image_archive import ImageArchive, LayeredImage
 from iarnet.providers.peer.base import ProviderScope
 from iarnet.providers.peer.codec import encode_result, invalid_reply_error
@@ -42,11 +42,13 @@ class ImageRequest(Value):
     layer: int = Field(default=0, ge=0)
 
 
-async def send_image(connection: PeerConnection, arguments: ImageArguments, source: ImageSource | None) -> None:
-    """Ask the owner to make an image available, and answer its requests from `source`."""
+async def send_image(
+    connection: PeerConnection, arguments: ImageArguments, source: ImageSource | None, architecture: str
+) -> None:
+    """Ask the owner of a provider with this architecture to make an image available, and answer from `source`."""
     async with connection.open_stream(ENSURE_IMAGE, arguments) as stream:
         with ExitStack() as files:
-            sender = _ImageSender(stream, arguments.image, source, files, connection.provider_id)
+            sender = _ImageSender(stream, arguments.image, source, files, connection.provider_id, architecture)
             while request := await stream.receive_reply(ImageRequest | None):
                 await sender.answer(request)
 
@@ -78,11 +80,15 @@ class BorrowerImage:
         """Return the image's configuration."""
         return await self._read(ImageRequest(want="config"), _MAX_CONFIG_BYTES)
 
-    async def download_layer(self, index: int, digest: str, file: IO[bytes]) -> None:
-        """Append a layer to `file`. Raises `ImageUnavailable` unless its content has this digest."""
+    async def download_layer(self, index: int, digest: str, file: IO[bytes], max_bytes: int) -> None:
+        """Append a layer to `file`. See `LayerSource.download_layer`."""
         found = hashlib.sha256()
         async for chunk in self._request(ImageRequest(want="layer", layer=index), self._remaining_bytes):
             self._remaining_bytes -= len(chunk)
+            max_bytes -= len(chunk)
+            if max_bytes < 0:
+                message = f"Layer {index + 1} of image {self._image} is too large."
+                raise InsufficientCapacity(message, where=self._image, hint="Make the image smaller.")
             await asyncio.to_thread(_append, chunk, file, found)
         if f"sha256:{found.hexdigest()}" != digest:
             raise ImageUnavailable(
@@ -98,7 +104,7 @@ class BorrowerImage:
             layered = LayeredImage(file, await self.read_config(), [image])
             for index in range(layered.layer_count):
                 with layered.append_layer(index):
-                    await self.download_layer(index, layered.digests[index], file)
+                    await self.download_layer(index, layered.digests[index], file, _MAX_IMAGE_BYTES)
             chunks = layered.read_complete()
             while (chunk := await asyncio.to_thread(next, chunks, None)) is not None:
                 yield chunk
@@ -137,13 +143,20 @@ class _ImageSender:
     """Answers the owner's requests. The image is exported only if the owner asks for its content."""
 
     def __init__(
-        self, stream: GuardedStream, image: str, source: ImageSource | None, files: ExitStack, provider_id: str
+        self,
+        stream: GuardedStream,
+        image: str,
+        source: ImageSource | None,
+        files: ExitStack,
+        provider_id: str,
+        architecture: str,
     ) -> None:
         self._stream = stream
         self._image = image
         self._source = source
         self._files = files
         self._provider_id = provider_id
+        self._architecture = architecture
         self._archive: ImageArchive | None = None
         self._answered: set[ImageRequest] = set()
 
@@ -159,7 +172,7 @@ class _ImageSender:
     async def _read(self, request: ImageRequest) -> AsyncIterator[bytes]:
         source = self._source
         if request.want == "presence":
-            yield b"1" if source and await source.has_image(self._image) else b""
+            yield b"1" if await can_supply_image(source, self._image, self._architecture) else b""
         elif request.want == "id":
             yield (
                 (await source.get_image_id(self._image)).encode()

@@ -13,7 +13,7 @@ from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.models.resources import Capacity
+from iarnet.models.resources import Capacity, Resources
 from iarnet.models.traffic import AppNetwork
 from iarnet.network.base import CALL_TIMEOUT_S, PeerCalls
 from iarnet.observability.tracing import trace_methods
@@ -59,11 +59,14 @@ class PeerProvider:
 
     async def capacity(self) -> Capacity:
         """Return the capacity that the peer reports."""
-        return await self._call(methods.CAPACITY, NoArguments())
+        capacity = await self._call(methods.CAPACITY, NoArguments())
+        if capacity.available.minus(capacity.total) != Resources():
+            raise invalid_reply_error(self.info.id, "its free capacity exceeds its total")
+        return capacity
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Send the layers that the peer lacks, or let it pull the image if `source` does not have it."""
-        await send_image(self.connection, self._name_image(image), source)
+        await send_image(self.connection, self._name_image(image), source, self.info.architecture)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the image's `VOLUME` paths, or None if the peer does not have the image for this node."""

@@ -46,7 +46,7 @@ def place(demands: list[PlacementDemand], states: list[ProviderState], **more: A
         ({"constraints": on("x", "b")}, {}, {}, "requires provider x or b"),
         ({"constraints": PlacementConstraints(regions=("eu",))}, {"region": "us"}, {"region": "eu"}, "has us"),
         ({"constraints": PlacementConstraints(labels={"k": "v"})}, {}, {"labels": {"k": "v"}}, "label k=v"),
-        ({"architecture": "arm64"}, {}, {"architecture": "arm64"}, "built for arm64, provider is amd64"),
+        ({"architectures": ("arm64",)}, {}, {"architecture": "arm64"}, "built for arm64, provider is amd64"),
         ({"needs_secrets": True}, {"trusted_with_secrets": False, "node_id": "n1"}, {}, "`iarnet network trust n1`"),
         ({"peer_refusal": "a runtime"}, {"node_id": "n1"}, {}, "needs a runtime, which peers do not allow"),
         ({"container_options": ("tty",)}, {"capabilities": ProviderCapabilities(container_options=())}, {}, "tty"),
