@@ -157,7 +157,7 @@ def test_address_survives_a_forced_failover_and_the_old_instance_gets_no_traffic
 
 def test_blocked_tunnel_to_a_published_component_is_a_warning(sites: Sites, tmp_path: Path) -> None:
     hub, app = sites.hub, "walled"
-    rule = ("OUTPUT", "--protocol=tcp", f"--destination={hub.host.ip}", "--dport=7443:7474", "--jump=DROP")
+    rule = ("OUTPUT", "-p", "tcp", "-d", hub.host.ip, "--dport", "7443:7474", "-j", "DROP")
     source = application(tmp_path / app, server(placement="{provider: hidden}", **STOP_AT_ONCE))
     sites.hidden.host.run("iptables", "--insert", *rule)
     try:
