@@ -88,6 +88,7 @@ REMOVE_INSTANCE_OPTIONS = _options(120 + MAX_DRAIN_TIMEOUT_S + MAX_STOP_GRACE_PE
 # One attempt only: unfinished operations are retried as individual activities.
 BATCH_OPTIONS = _options(3600, 1)
 RECONCILE_OPTIONS = _options(600, _MAX_CRASHES)
+ADOPT_OPTIONS = _options(600, _MAX_CRASHES)
 RESTART_OPTIONS = _options(1800, _MAX_CRASHES)
 # A certificate authority may take minutes to validate.
 ISSUE_CERTIFICATE_OPTIONS = _options(600, _MAX_CRASHES)

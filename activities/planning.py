@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 
@@ -57,6 +58,7 @@ from iarnet.planning.resource_demands import (
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
 from iarnet.providers.base import ImageCatalog, Providers
+from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
@@ -216,6 +218,7 @@ class PlanningActivities:
             for provider_id, each in network.providers.items()
             for spec in each.specs
         ]
+        desired = [await self._omit_needless_build(each, snapshot) for each in desired]
         _check_name_conflicts(desired, await self._store.instances.list(names={each.spec.name for each in desired}))
         operations, kept = diff_instances(
             InstanceDiffInput(
@@ -268,6 +271,15 @@ class PlanningActivities:
             warnings=await self._revisions.list_warnings(revision) if prepare.dry_run else (),
             irreversible_effects=_irreversible_effects(prepare, operations, snapshot),
         )
+
+    async def _omit_needless_build(self, desired: DesiredInstance, snapshot: AppStateSnapshot) -> DesiredInstance:
+        """Use the image that a previous controller left on a provider. Its source may be out of this node's reach."""
+        state = snapshot.states[desired.provider_id]
+        if not (desired.build and state.info.adopted_origin_id and state.status == "active"):
+            return desired
+        images = get_image_store(self._providers.get(desired.provider_id))
+        is_present = images is not None and await images.list_image_volume_paths(desired.spec.image) is not None
+        return replace(desired, build=None) if is_present else desired
 
     def _candidate_providers(self, snapshot: AppStateSnapshot) -> list[ProviderState]:
         """Exclude providers that only other nodes can reach. Inactive ones stay, so placement can report why."""

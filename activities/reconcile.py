@@ -76,6 +76,7 @@ class _PassState:
     request: ReconcilePassInput
     stored: StoreSnapshot
     resources: dict[str, ManagedResource]
+    foreign_apps: frozenset[str]
 
 
 class ReconcileActivities:
@@ -127,6 +128,7 @@ class ReconcileActivities:
             findings = detect_drift(
                 state.stored, list(state.resources.values()), remove_volumes=request.remove_volumes
             )
+            findings = tuple(each for each in findings if each.app not in state.foreign_apps)
             done: list[DriftFinding] = []
             for _, group in groupby(findings, lambda finding: (finding.kind, finding.action)):
                 done += await asyncio.gather(*(self._resolve(state, finding) for finding in group))
@@ -157,14 +159,20 @@ class ReconcileActivities:
     async def _observe(self, request: ReconcilePassInput) -> _PassState:
         """Read the provider, then the store.
 
-        Instances are recorded before creation, so one without a record is an orphan.
+        Instances are recorded before creation, so one without a record is an orphan, unless another node controls it.
         """
         provider = self._providers.get(request.provider_id)
         before = await self._apps()
         resources = await provider.list_managed_objects(self._owner)
-        return _PassState(
-            provider, request, await self._read_store(request.provider_id, before), {b.id: b for b in resources}
-        )
+        stored = await self._read_store(request.provider_id, before)
+        # Read last: an application's entry is stored before its records are deleted.
+        adopted = [entry for entry in await self._store.controls.list() if entry.claim.is_adopted]
+        if origin_id := provider.info.adopted_origin_id:
+            own = {e.claim.app for e in adopted if e.is_adopted_here and e.claim.origin_id == origin_id}
+            foreign = frozenset({*(each.app for each in resources), *stored.apps_here} - own)
+        else:
+            foreign = frozenset(entry.claim.app for entry in adopted if entry.is_origin)
+        return _PassState(provider, request, stored, {b.id: b for b in resources if b.app not in foreign}, foreign)
 
     async def _read_store(self, provider_id: str, before: dict[str, App]) -> StoreSnapshot:
         store = self._store

@@ -183,6 +183,18 @@ class WatchActivities:
         )
 
     @activity.defn
+    async def resume_healing(self, name: str) -> None:
+        """Start the health watch of an adopted application, and have it restore the current revision."""
+        if (await self._store.apps.get(name)).status in ("idle", "stopped"):
+            return
+        used = {instance.provider_id for instance in await self._store.instances.list(app=name)}
+        lost = used - {s.info.id for s in await self._store.providers.list_states() if s.status == "active"}
+        await self.ensure_watch(name)
+        for id in sorted(lost) or [""]:
+            batch = ProviderEventBatch(provider_id=id, cursor=0, status="unreachable" if id else "active")
+            await self._client.get_workflow_handle(f"watch.{name}").signal("provider_events", batch)
+
+    @activity.defn
     async def signal_health_watch(self, app: str, hold: AutoRestartHold | None = None) -> None:
         """Signal `hold` to the health watch, or `end` if `hold` is None. A missing watch is ignored."""
         watch = self._client.get_workflow_handle(f"watch.{app}")

@@ -19,6 +19,7 @@ from api.openapi import swagger_ui
 from api.openapi.schema import tighten_openapi_schema
 from api.permissions import deny_if_undeclared, list_public_paths
 from api.routes import (
+    adoptions,
     app_analysis,
     apps,
     ca,
@@ -106,6 +107,7 @@ ROUTERS = (
     *(ca.router, providers.router, reconciliation.router, secrets.router, volumes.router, workflow_replay.router),
     peers.router,
     leases.router,
+    adoptions.router,
     codec.router,
     network.router,
     swagger_ui.router,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from temporalio.client import Client
 
+from iarnet.control.adoption import AdoptionService
 from iarnet.gateway.base import Gateway
 from iarnet.models.analysis import Analysis
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
@@ -36,6 +37,7 @@ class ApiContext:
         network: None in a process that serves only the API.
         membership: None in a process that runs no network (`iarnet api`).
         leases: None in a process that runs no network.
+        adoption: None in a process that runs no network.
         gateway: None if the gateway is disabled.
         http_port: Port on which the gateway serves domains over HTTP.
         https_port: Port on which the gateway serves domains over HTTPS.
@@ -60,6 +62,7 @@ class ApiContext:
     network: NetworkControl | None = None
     membership: "Membership | None" = None
     leases: LeaseService | None = None
+    adoption: AdoptionService | None = None
     gateway: Gateway | None = None
     http_port: int = 80
     https_port: int = 443

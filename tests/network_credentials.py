@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 
-from iarnet.network.membership.certificates import create_authority, generate_key
+from iarnet.network.membership.certificates import create_authority, encode_private_key, generate_key
 from iarnet.network.membership.credentials import Credentials
 from iarnet.network.membership.revocations import RevocationList
 
@@ -26,7 +26,8 @@ class InMemoryNetwork:
         key = generate_key()
         now = issued_at or self.clock()
         certificate = self.authority.issue(key.public_key(), name, admin=admin, now=now, lifetime=lifetime)
-        return Credentials(key, certificate, self.authority.certificate, self.clock)
+        authority_key = encode_private_key(self.authority.key) if admin else b""
+        return Credentials(key, certificate, self.authority.certificate, self.clock, authority_key=authority_key)
 
     def renew(self, credentials: Credentials, lifetime: timedelta = timedelta(days=60)) -> None:
         """Replace a member's certificate in place."""

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 import structlog
 from temporalio.client import Client, Interceptor, WorkflowExecution
 
+from activities.adoption import AdoptionActivities
 from activities.analysis import AnalysisActivities
 from activities.batch import BatchActivities
 from activities.builds import BuildActivities
@@ -50,6 +51,7 @@ from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.network.base import PeerMethods
 from iarnet.network.calls import NodePeerCalls
+from iarnet.network.loopback import LoopbackCalls
 from iarnet.observability import logging
 from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
@@ -80,6 +82,7 @@ from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
+from workers.wiring.control import NodeControl
 from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
@@ -129,6 +132,7 @@ class NodeAdapters:
     peer_calls: NodePeerCalls
     peer_methods: PeerMethods
     peer_providers: PeerProviderSupervisor
+    control: NodeControl
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
@@ -193,6 +197,7 @@ async def _start_grpc_services(
     # Imported late and in a thread, so that the workers resume their work first.
     network = await asyncio.to_thread(_create_network, settings, adapters, GrpcServers(settings, projects, token))
     service = await stack.enter_async_context(network)
+    adapters.control.connect(service)
     adapters.mesh.node_id = service.membership.node_id
     adapters.mesh.is_revoked = service.membership.is_revoked
     adapters.relays.network = service
@@ -201,6 +206,7 @@ async def _start_grpc_services(
     service.on_membership_change = adapters.peer_providers.refresh
     following = adapters.peer_providers.follow_peers(service.membership.is_trusted_with_secrets)
     await stack.enter_async_context(run_in_background(following, "providers of peers"))
+    await stack.enter_async_context(run_in_background(adapters.control.exchange.run(), "control records"))
     return service
 
 
@@ -325,6 +331,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
     token = data_directory.read_or_create_token(settings.token_file)
     logging.configure_logging(settings.logging, secrets.redact, token)
     peer_calls, peer_methods = NodePeerCalls(), PeerMethods()
+    provider_calls = LoopbackCalls(peer_calls, peer_methods)
     sources = analysis.create_source_store(
         settings, secrets, settings.workspace_dir, store.revisions.find_source_by_tree
     )
@@ -358,7 +365,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         store=store,
         providers=providers,
         monitors=monitors,
-        calls=peer_calls,
+        calls=provider_calls,
         secrets=secrets,
         clock=utc_now,
         shares_store=settings.shares_store,
@@ -373,9 +380,24 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         )
     )
     mesh.list_gateways = node_gateways.all
-    peer_providers.create_gateway = partial(create_peer_gateway, store, peer_calls, mesh)
+    peer_providers.create_gateway = partial(create_peer_gateway, store, provider_calls, mesh)
     sharing = NodeSharing(settings, store, secrets, providers, owner, utc_now)
     stack.push_async_callback(sharing.aclose)
+    await sharing.controllers.load()
+    control = NodeControl(
+        node=settings.node_name,
+        owner=owner,
+        store=store,
+        secrets=secrets,
+        providers=providers,
+        gateways=node_gateways,
+        sharing=sharing,
+        peer_providers=peer_providers,
+        calls=provider_calls,
+        clock=utc_now,
+        shares_store=settings.shares_store,
+    )
+    control.exchange.register(peer_methods)
     BorrowedGateways(sharing.scopes, store.traffic, node_gateways).register(peer_methods)
     stack.push_async_callback(monitors.aclose)
     builder = LazyImageBuilder(partial(create_builder, settings, sources, secrets))
@@ -397,6 +419,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         peer_calls,
         peer_methods,
         peer_providers,
+        control,
     )
 
 
@@ -469,7 +492,8 @@ def _create_monitor(
         limits, reserve = settings.resource_limits.to_provider_limits(), settings.system_reserve.to_resources()
     limits = providers.get_limits(provider.info.id) or limits
     gateway = node_gateways.get(provider.info.id)
-    return ProviderMonitor(provider, store, owner, utc_now, gateway, limits, reserve, sharing.leases.measure_usage)
+    measure, is_adopted = sharing.leases.measure_usage, sharing.controllers.is_own_app_adopted
+    return ProviderMonitor(provider, store, owner, utc_now, gateway, limits, reserve, measure, is_adopted)
 
 
 def _create_activities(
@@ -540,6 +564,7 @@ def _create_activities(
             watch_activities.is_change_running,
             watch_activities.is_instance_held,
             watch_activities.ensure_watch,
+            watch_activities.resume_healing,
             watch_activities.signal_health_watch,
             watch_activities.get_home_node,
             watch_activities.list_provider_apps,
@@ -565,6 +590,7 @@ def _create_activities(
             certificate_activities.issue_certificate,
             reconcile_activities.reconcile_provider,
             LeaseActivities(adapters.sharing.leases).check_lease,
+            AdoptionActivities(adapters.control.adoption).adopt_app,
         ],
         watches=[watch_activities.follow_provider, gossip_activities.follow_peers],
         builds=[build_activities.build_image],
@@ -612,6 +638,7 @@ def _create_api_context(
         analyze=analysis.create_one_off_analyzer(settings, adapters.secrets).analyze,
         network=network,
         leases=adapters.sharing.leases if network else None,
+        adoption=adapters.control.adoption if network else None,
         membership=network.membership if network else None,
         gateway=_create_composite_gateway(settings, adapters)
         if settings.gateway.enabled or not supervisor.can_own_providers

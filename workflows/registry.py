@@ -1,5 +1,6 @@
 """The list of all workflow types that workers register."""
 
+from workflows.adopt_app import AdoptApp
 from workflows.analyze_app import AnalyzeApp
 from workflows.certificate_watch import CertificateWatch
 from workflows.delete_app import DeleteApp
@@ -22,6 +23,7 @@ WORKFLOWS = (
     DeployApp,
     StopApp,
     DeleteApp,
+    AdoptApp,
     HealthWatch,
     ProviderWatch,
     CertificateWatch,

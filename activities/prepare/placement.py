@@ -178,6 +178,11 @@ class RevisionPlacer:
                 "refused_by": tuple(refusal.provider_id for refusal in refusals),
             }
         )
+        if snapshot.aliases:
+            ids = tuple(snapshot.aliases.get(name, name) for name in demand.constraints.providers)
+            demand = demand.model_copy(
+                update={"constraints": demand.constraints.model_copy(update={"providers": ids})}
+            )
         locations = find_data_locations(component, snapshot.volumes, snapshot.actual, self._usable)
         return pin_demand_to_data(demand, {n: r for n, r in locations.items() if r.provider_id in self._usable})
 
@@ -185,6 +190,9 @@ class RevisionPlacer:
         """Return the architectures of a component's image; none if unknown."""
         if component.build:
             builders = (s.info for s in self._candidates if s.info.origin == "internal" and s.status == "active")
+            if self._snapshot.aliases:  # adopted: the previous controller has built the image
+                ran_on = {i.provider_id for i in self._snapshot.actual if i.component == component.name}
+                builders = (state.info for id, state in self._snapshot.states.items() if id in ran_on)
             return next(((info.architecture,) for info in builders if info.architecture), ())
         image = self._revision.images.get(component.name, "")
         if not (known := self._architectures.get(image)):

@@ -11,6 +11,7 @@ from iarnet.models.provider import ProviderState
 from iarnet.models.traffic import Route, ServedPort, Service
 from iarnet.models.volume import VolumeRecord
 from iarnet.monitoring.published_ports import load_entry_providers
+from iarnet.placement.aliases import list_provider_aliases
 from iarnet.providers.base import Provider, Providers
 from iarnet.store.base import Store
 
@@ -24,7 +25,7 @@ class AppStateSnapshot:
     """The state of an application and of all providers.
 
     Attributes:
-        states: Provider states by ID, including reserved capacity.
+        states: The states of the providers that the application may use, by ID, including reserved capacity.
         actual: The application's instances.
         previous: The currently deployed revision, if any.
         last_successful_epoch: Epoch of the last change that succeeded.
@@ -36,6 +37,7 @@ class AppStateSnapshot:
         specs: The specs of the instances in `actual`, except jobs that have exited.
         used: IDs of the providers that may have something of the application. No other provider is asked.
         entry_providers: The entry provider of each published component after the last successful change.
+        aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
     """
 
     states: dict[str, ProviderState]
@@ -50,6 +52,7 @@ class AppStateSnapshot:
     specs: tuple[InstanceSpec, ...] = ()
     used: frozenset[str] = frozenset()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
+    aliases: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def active(self) -> set[str]:
@@ -83,9 +86,12 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     Raises:
         NotFound: The application does not exist.
     """
-    app, states, volumes = await asyncio.gather(
-        store.apps.get(name), _load_provider_states(store), store.volumes.list(name)
+    app, all_states, volumes, controls = await asyncio.gather(
+        store.apps.get(name), _load_provider_states(store), store.volumes.list(name), store.controls.list(name)
     )
+    adoption = next((entry for entry in controls if entry.is_adopted_here), None)
+    origin_id = adoption.claim.origin_id if adoption else ""
+    states = {id: state for id, state in all_states.items() if state.info.adopted_origin_id == origin_id}
     rows, services, deployments = await asyncio.gather(
         store.instances.list(app=name),
         store.traffic.list_services(name),
@@ -95,6 +101,8 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
     # A failed start may leave a volume without a record. A peer's provider cleans up by itself.
     attempted = {row.provider_id for each in deployments if each.progress for row in each.progress.components}
     used |= {id for id in attempted if id in states and not states[id].info.node_id}
+    # A lost controller may have started instances after its last record.
+    used |= {id for id, state in states.items() if adoption and not state.is_advertised}
     reachable = [
         p for p in providers.all() if p.info.id in used & states.keys() and states[p.info.id].status == "active"
     ]
@@ -119,6 +127,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
         entry_providers=await load_entry_providers(store, name, services),
+        aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},
     )
 
 

@@ -115,6 +115,9 @@ async def _save_domain(
     context: ApiContext, body: DomainBody, host: str, before: Domain | None, stored: Certificate | None
 ) -> DomainView:
     """Validate and store a domain atomically: the write is undone if the gateway rejects it."""
+    if any(entry.is_adopted_here for entry in await context.store.controls.list(body.app)):
+        message = f"{body.app} was adopted from another node, and an adopted application cannot have domains."
+        raise InvalidInput(message, where="app", hint="Use a published port, or deploy it anew on this node.")
     has_uploaded = stored is not None and before is not None and before.certificate == "uploaded"
     check_certificate_options(body, host, has_uploaded=has_uploaded)
     await check_domain_redirect(context.store.domains, host, body.redirect_to)

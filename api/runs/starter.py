@@ -27,6 +27,7 @@ from temporalio.service import RPCError, RPCStatusCode
 from activities.options import WORKFLOW_TASK_TIMEOUT
 from iarnet.errors import ChangeInProgress, Conflict
 from iarnet.models.access import ACTOR_MEMO_KEY
+from iarnet.models.control import AdoptRequest
 from iarnet.models.reconciliation import ReconcileRequest
 from iarnet.models.workflow_io import (
     AnalyzeRequest,
@@ -85,6 +86,11 @@ class WorkflowStarter:
         if request.settings or request.secrets:
             run_id += f".{secrets.token_hex(6)}"
         return await self._start_or_join("AnalyzeApp", request, run_id, request.app, f"analyze {request.app}")
+
+    async def adopt(self, request: AdoptRequest) -> RunAccepted:
+        """Start an `AdoptApp` workflow, or join the running one."""
+        app = request.app
+        return await self._start_or_join("AdoptApp", request, f"adopt.{app}", app, f"adopt {app}")
 
     async def plan(self, request: ChangeRequest) -> RunAccepted:
         """Start a `PlanChange` workflow."""

@@ -11,6 +11,7 @@ from typer.core import TyperGroup
 from typer.main import get_command
 
 from iarnet.cli.commands import (
+    adopt,
     analyze,
     apps,
     ca,
@@ -55,6 +56,7 @@ HELP_SECTIONS = {
         "network",
         "peers",
         "leases",
+        "adopt",
         "reconcile",
         "temporal",
         "doctor",
@@ -191,6 +193,7 @@ def _build_app() -> typer.Typer:
         "up": node.start_node,
         "api": node.start_api_server,
         "worker": node.start_worker,
+        "adopt": adopt.adopt_app,
         "reconcile": reconcile.reconcile_providers,
         "doctor": doctor.run_doctor,
         "config": node.show_config,

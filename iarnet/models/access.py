@@ -6,6 +6,7 @@ from iarnet.models.base import Value
 
 Action = Literal[
     "analysis.run",
+    "app.adopt",
     "app.configure",
     "app.create",
     "app.delete",

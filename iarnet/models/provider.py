@@ -7,6 +7,7 @@ from pydantic import BeforeValidator, Field
 from iarnet.models.base import Timestamp, Value, require_number
 from iarnet.models.instance import Instance
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
+from iarnet.models.sharing import split_remote_id
 
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
@@ -80,6 +81,11 @@ class ProviderInfo(Value):
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+
+    @property
+    def adopted_origin_id(self) -> str:
+        """The origin whose adopted applications are the only ones to use the provider, or "" for this node's own."""
+        return split_remote_id(self.remote_id)[1]
 
 
 def _require_numbers(value: object) -> object:

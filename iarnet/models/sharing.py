@@ -48,14 +48,18 @@ class SharingPolicy:
 
 
 class Scope(Value):
-    """The part of a provider that holds the applications of one origin: the node that first deployed them."""
+    """The part of a provider that holds the applications of one origin: the node that first deployed them.
+
+    With `is_local`, the owner itself is the origin, and another node has adopted some of its applications.
+    """
 
     origin_id: str
     provider_id: str
+    is_local: bool = False
 
     def derive_owner(self, installation: str) -> str:
         """Return the owner label of the scope's objects on a provider of `installation`."""
-        return f"{installation}.{_digest(self.origin_id)}"
+        return installation if self.is_local else f"{installation}.{_digest(self.origin_id)}"
 
     def derive_lease_id(self, app: str) -> str:
         """Return the ID of an application's lease in this scope."""
@@ -119,6 +123,17 @@ class LeaseInput(Value):
 
     lease_id: str
     node: str
+
+
+def join_remote_id(provider_id: str, origin_id: str) -> str:
+    """Return the name by which an adopter selects an origin's scope on a member's provider."""
+    return f"{provider_id}@{origin_id}"
+
+
+def split_remote_id(remote_id: str) -> tuple[str, str]:
+    """Return the provider's ID on its owner, and the origin of the scope or "" for the caller's own."""
+    provider_id, _, origin_id = remote_id.partition("@")
+    return provider_id, origin_id
 
 
 def is_borrowed(ledger_app: str) -> bool:

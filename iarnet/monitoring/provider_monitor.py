@@ -40,7 +40,8 @@ class ProviderMonitor:
 
     Failed instances are suspended in `gateway`. `limits` and `system_reserve` reduce the provider's resources to the
     share available to applications. `measure_borrowed` returns what other members' instances use on a provider; like
-    this node's own, they count by their leases.
+    this node's own, they count by their leases. `is_adopted` tells whether an application's instances with this
+    node's own label are watched through another provider.
     """
 
     def __init__(
@@ -53,6 +54,7 @@ class ProviderMonitor:
         limits: ProviderLimits = ProviderLimits(),
         system_reserve: Resources = Resources(),
         measure_borrowed: Callable[[str], Awaitable[Resources]] | None = None,
+        is_adopted: Callable[[str], bool] = lambda app: False,
     ) -> None:
         self.provider = provider
         self._store = store
@@ -61,6 +63,7 @@ class ProviderMonitor:
         self._limits = limits
         self._system_reserve = system_reserve
         self._measure_borrowed = measure_borrowed
+        self._is_adopted = is_adopted
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
@@ -188,6 +191,8 @@ class ProviderMonitor:
     async def _consume_events(self) -> None:
         async for event in self.provider.events(self._owner):
             if self.provider.info.node_id and not await self._is_recorded(event.instance):
+                continue
+            if not self.provider.info.node_id and self._is_adopted(event.instance.app):
                 continue
             if event.instance.name in self._buffered_events:
                 self._buffered_events[event.instance.name].append(event)

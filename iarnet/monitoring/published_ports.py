@@ -107,6 +107,8 @@ async def is_host_reachable(store: Store, node: str, provider: ProviderInfo) -> 
     if not provider.node_id:
         return True
     peers = await store.peers.list_peers(node)
+    if provider.adopted_origin_id and all(peer.info.id != provider.node_id for peer in peers):
+        return True  # an adopter's own machine
     address = next((peer.info.address for peer in peers if peer.info.id == provider.node_id), "")
     host, _, port = address.rpartition(":")
     return port.isdecimal() and await _can_connect(host.strip("[]"), int(port))

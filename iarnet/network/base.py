@@ -79,6 +79,21 @@ class NodeCredentials(Protocol):
         """
 
 
+class SealingCredentials(NodeCredentials, Protocol):
+    """Credentials that also encrypt data for the admin nodes."""
+
+    def seal(self, data: bytes, context: bytes) -> bytes:
+        """Encrypt `data` so that only admin nodes can read it, and only with the same `context`."""
+
+    def unseal(self, sealed: bytes, context: bytes) -> bytes:
+        """Decrypt the result of `seal`.
+
+        Raises:
+            Forbidden: This node is not an admin node.
+            Unauthorized: The data is corrupt, or was sealed with another context or for another network.
+        """
+
+
 class Link(Protocol):
     """An authenticated, ordered, bidirectional stream of messages to one member."""
 

@@ -341,6 +341,9 @@ class ProviderPartition(ContainerProvider, Protocol):
     async def interrupt(self, app: str, epoch: int) -> None:
         """Stop all that runs for an application, without waiting for its deployments. Those before `epoch` fail."""
 
+    async def share_image(self, image: str) -> None:
+        """Let the member use one of this node's own images, if it exists."""
+
     async def remove_images(self, *, keep_pending: bool = False) -> None:
         """Remove the member's images, except those that an instance uses.
 

@@ -35,6 +35,10 @@ class SecretStore(Protocol):
         """Store a secret, replacing any previous value."""
         ...
 
+    async def restore(self, name: str, value: str, version: str) -> None:
+        """Store a secret of another node with its `get_version`, so that its instances count as unchanged."""
+        ...
+
     async def get(self, name: str) -> str:
         """Return the value of a secret. Raises `NotFound`."""
         ...

@@ -24,6 +24,8 @@ from iarnet.errors import InvalidConfig, InvalidInput, NotFound
 from iarnet.models.component import EnvVar
 
 _KEY_BYTES, _NONCE_BYTES, _FORMAT_VERSION = 32, 12, b"\x01"
+_RESTORED_FORMAT_VERSION = b"\x02"
+"""Followed by the secret's version and then the nonce. Another node must not choose a nonce for this key."""
 _MIN_REDACTED_LENGTH, _MIN_REDACTED_LINE = 6, 20
 _ALPHABET = string.ascii_letters + string.digits
 _PLACEHOLDER = "{secret}"
@@ -86,15 +88,14 @@ class EncryptedSecretStore:
 
     async def put(self, name: str, value: str) -> None:
         """Encrypt and store a secret, unless its value is unchanged. Raises `InvalidInput` for an invalid name."""
-        if not name or name != name.strip("/"):
-            raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
         with suppress(NotFound, InvalidConfig):
             if await self.get(name) == value:
                 return
-        nonce = os.urandom(_NONCE_BYTES)
-        ciphertext = _FORMAT_VERSION + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
-        await self._rows.put(_storage_key(name), ciphertext)
-        self._register_for_redaction(value)
+        await self._write(name, value, _FORMAT_VERSION)
+
+    async def restore(self, name: str, value: str, version: str) -> None:
+        """Encrypt and store a secret with a version of 24 hexadecimal digits. Raises like `put`."""
+        await self._write(name, value, _RESTORED_FORMAT_VERSION + bytes.fromhex(version))
 
     async def get(self, name: str) -> str:
         """Decrypt and return a secret. Raises `NotFound`, or `InvalidConfig` if decryption fails."""
@@ -143,7 +144,17 @@ class EncryptedSecretStore:
             self._pattern = re.compile("|".join(re.escape(value) for value in longest_first))
         return self._pattern.sub("***", text) if self._pattern else text
 
+    async def _write(self, name: str, value: str, header: bytes) -> None:
+        if not name or name != name.strip("/"):
+            raise InvalidInput(f"{name!r} is not a valid secret name.", hint="Use a name such as credentials/github.")
+        nonce = os.urandom(_NONCE_BYTES)
+        ciphertext = header + nonce + self._cipher.encrypt(nonce, value.encode(), name.encode())
+        await self._rows.put(_storage_key(name), ciphertext)
+        self._register_for_redaction(value)
+
     def _decrypt(self, name: str, ciphertext: bytes) -> str:
+        if ciphertext.startswith(_RESTORED_FORMAT_VERSION):
+            ciphertext = _FORMAT_VERSION + ciphertext[1 + _NONCE_BYTES :]
         nonce, rest = ciphertext[1 : 1 + _NONCE_BYTES], ciphertext[1 + _NONCE_BYTES :]
         try:
             if not ciphertext.startswith(_FORMAT_VERSION):

@@ -24,6 +24,7 @@ from iarnet.placement.capacity import allocatable_resources, enforced_resources
 from iarnet.store.base import Clock, Store
 
 _MAX_HOST_PORTS = 64
+_UNLIMITED = Resources(**dict.fromkeys(Resources.model_fields, 2**56))
 
 
 class PeerAccounting:
@@ -65,6 +66,11 @@ class PeerAccounting:
                 self._require_peer_limits(lease, entry, [each for each in held if each.id != entry.id])
             cpu_limited = [provider_id] if "cpu_millis" in enforced_resources(state) else []
             await self._store.ledger.reserve([entry], {provider_id: allocatable_resources(state)}, cpu_limited)
+
+    async def copy_entries(self, lease: PeerLease, entries: Iterable[Lease]) -> None:
+        """Hold for a lease what this node's own application holds. No limit applies: the instances exist."""
+        copies = [x.model_copy(update={"id": _entry_id(lease, x.instance), "app": lease.ledger_app}) for x in entries]
+        await self._store.ledger.reserve(copies, {lease.scope.provider_id: _UNLIMITED})
 
     async def activate(self, lease: PeerLease, name: str) -> bool:
         """Hold an instance's resources until it is removed. Return False if its reservation has been given away."""

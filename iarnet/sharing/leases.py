@@ -6,7 +6,7 @@ the only code that cleans up, so an interrupted cleanup is always resumed.
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import datetime, timedelta
 from weakref import WeakValueDictionary
@@ -14,6 +14,8 @@ from weakref import WeakValueDictionary
 from iarnet.errors import Conflict, IarnetError, InsufficientCapacity, NotFound, ProviderRefused, StoreUnavailable
 from iarnet.models.access import SYSTEM_ACTOR
 from iarnet.models.app import AppEvent
+from iarnet.models.control import ControlClaim
+from iarnet.models.lease import Lease
 from iarnet.models.network import Member
 from iarnet.models.resources import Resources
 from iarnet.models.sharing import (
@@ -73,22 +75,27 @@ class LeaseService:
         self._operations: Counter[str] = Counter()
         self._operation_ended = asyncio.Event()
         self._watched: set[str] = set()
-        self._contacts: dict[Scope, datetime] = {}
-        self._stored_contacts: dict[Scope, datetime] = {}
+        self._contacts: dict[tuple[Scope, str], datetime] = {}
+        self._stored_contacts: dict[tuple[Scope, str], datetime] = {}
         self._cleaned_up = asyncio.Condition()
 
-    async def renew(self, scope: Scope) -> None:
+    async def renew(self, scope: Scope, controller_id: str) -> None:
         """Note contact from a scope's controller. It is stored at most once a minute, and no workflow is involved."""
-        now = self._contacts[scope] = self._clock()
+        key = (scope, controller_id)
+        now = self._contacts[key] = self._clock()
         interval = timedelta(seconds=min(_MAX_RENEWAL_INTERVAL_S, self.policy.abandon_after_s / 10))
-        if scope not in self._stored_contacts or abs(now - self._stored_contacts[scope]) >= interval:
-            self._stored_contacts[scope] = now
+        if key not in self._stored_contacts or abs(now - self._stored_contacts[key]) >= interval:
+            self._stored_contacts[key] = now
             with suppress(StoreUnavailable):  # the next renewal is stored instead
-                await self._store.peer_leases.renew(scope, now)
+                await self._store.peer_leases.renew(scope, now, controller_id)
 
     @asynccontextmanager
-    async def hold(self, scope: Scope, controller: Member, app: str) -> AsyncIterator[PeerLease]:
+    async def hold(
+        self, scope: Scope, controller: Member, app: str, origin_name: str = ""
+    ) -> AsyncIterator[PeerLease]:
         """Open an application's lease if necessary, and delay its cleanup until the block has ended.
+
+        `origin_name` is needed only if the controller is not the origin.
 
         Raises:
             ProviderRefused: The application was evicted.
@@ -101,7 +108,7 @@ class LeaseService:
             lease = await self._store.peer_leases.find(id)
             self._require_not_evicted(lease)
             if lease is None or not lease.is_open:
-                lease = await self._open(scope, controller, app)
+                lease = await self._open(scope, controller, app, origin_name or controller.name)
             if id not in self._watched:
                 await self._notify(lease)
                 self._watched.add(id)
@@ -150,6 +157,43 @@ class LeaseService:
         """Return the leases in a scope, open or not."""
         return await self._store.peer_leases.list(scope.origin_id, scope.provider_id)
 
+    async def list_app_leases(self, origin_id: str, app: str) -> list[PeerLease]:
+        """Return an application's leases on all providers, open or not."""
+        return [lease for lease in await self._store.peer_leases.list(origin_id) if lease.app == app]
+
+    async def transfer(self, claim: ControlClaim) -> None:
+        """Give an application's open leases to its adopter, or end them if the adopter has deleted it."""
+        for found in await self.list_app_leases(*claim.key):
+            if not found.is_open or (found.controller_id == claim.controller_id and not claim.is_deleted):
+                continue
+            async with self._lock(found.id):
+                lease = await self._store.peer_leases.find(found.id)
+                if lease and lease.is_open and claim.is_deleted:
+                    await self._end(lease, "released", "was deleted by its controller")
+                elif lease and lease.is_open:
+                    await self._save(lease, controller_id=claim.controller_id, renewed_at=self._clock())
+                    await self._add_event(lease, "adopted", f"was adopted by node {claim.controller_name}")
+            if claim.is_deleted:
+                await self._notify(found)
+
+    async def convert(self, scope: Scope, claim: ControlClaim, entries: Sequence[Lease]) -> None:
+        """Lease one of this node's own applications, whose ledger has `entries`, to its adopter. Idempotent."""
+        now = self._clock()
+        lease = PeerLease(
+            id=scope.derive_lease_id(claim.app),
+            scope=scope,
+            app=claim.app,
+            origin_name=claim.origin_name,
+            controller_id=claim.controller_id,
+            state="active",
+            created_at=now,
+            renewed_at=now,
+        )
+        async with self._lock(lease.id):
+            await self.accounting.copy_entries(lease, entries)
+            await self._store.peer_leases.save(lease)
+        await self._notify(lease)
+
     async def check(self, lease_id: str) -> datetime | None:
         """End a lease that is overdue, and clean up one that has ended. Idempotent.
 
@@ -192,7 +236,9 @@ class LeaseService:
     async def measure_usage(self, provider_id: str) -> Resources:
         """Measure the CPU and memory that borrowers use on a provider."""
         total = Resources()
-        for scope in {x.scope for x in await self._store.peer_leases.list(provider_id=provider_id) if x.is_open}:
+        leases = await self._store.peer_leases.list(provider_id=provider_id)
+        # The instances of a local scope have this node's own label, so they are measured with its own.
+        for scope in {x.scope for x in leases if x.is_open and not x.scope.is_local}:
             partition = self.partitions.get(scope)
             await partition.sample_usage()
             total += partition.usage
@@ -239,13 +285,13 @@ class LeaseService:
             if lease.state != "evicted":
                 await self._forget(lease)
 
-    async def _open(self, scope: Scope, controller: Member, app: str) -> PeerLease:
+    async def _open(self, scope: Scope, controller: Member, app: str, origin_name: str) -> PeerLease:
         async with self._lock(f"origin {scope.origin_id}"):
             count = sum(each.is_open for each in await self._store.peer_leases.list(scope.origin_id))
             if count >= self.policy.applications:
                 raise InsufficientCapacity(
                     f"{app} exceeds the limit of node {self.policy.node} on applications per peer: "
-                    f"{controller.name} has {count} of {self.policy.applications}.",
+                    f"{origin_name} has {count} of {self.policy.applications}.",
                     where="sharing.applications",
                     hint=f"Stop one, or ask the operator of {self.policy.node} to raise sharing.applications.",
                 )
@@ -254,7 +300,7 @@ class LeaseService:
                 id=scope.derive_lease_id(app),
                 scope=scope,
                 app=app,
-                origin_name=controller.name,
+                origin_name=origin_name,
                 controller_id=controller.id,
                 created_at=now,
                 renewed_at=now,
@@ -287,7 +333,7 @@ class LeaseService:
         return lease
 
     def _get_contact(self, lease: PeerLease) -> datetime:
-        return max(lease.renewed_at, self._contacts.get(lease.scope, lease.renewed_at))
+        return max(lease.renewed_at, self._contacts.get((lease.scope, lease.controller_id), lease.renewed_at))
 
     def _get_deadline(self, lease: PeerLease) -> datetime:
         """Return when an open lease ends. After a restart of this node, the controller gets time to reconnect."""
@@ -317,7 +363,9 @@ class LeaseService:
             lease = await self._save(lease, is_cleaned_up=True)
             async with self._cleaned_up:
                 self._cleaned_up.notify_all()
-        if lease.state != "evicted" and not await partition.list_objects(lease.app, "volume"):
+        # The volumes of a local scope are this node's own again.
+        is_returned = lease.scope.is_local and lease.state == "released"
+        if is_returned or (lease.state != "evicted" and not await partition.list_objects(lease.app, "volume")):
             await self._forget(lease)
 
     async def _forget(self, lease: PeerLease) -> None:

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, TypeVar
 
-from iarnet.errors import InvalidInput, PortTaken, ProviderRefused, SpecMismatch
+from iarnet.errors import IarnetError, InvalidInput, PortTaken, ProviderRefused, SpecMismatch
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ListeningSocket, LogLine, LogQuery, ProbeResult
@@ -23,9 +23,11 @@ from iarnet.models.peer_workloads import (
 from iarnet.models.provider import ProviderEvent, ProviderHealth, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
-from iarnet.models.sharing import PeerLease, Scope
+from iarnet.models.sharing import PeerLease, Scope, split_remote_id
 from iarnet.models.traffic import AppNetwork
-from iarnet.providers.base import ExecSession, ImageSource
+from iarnet.providers.base import ContainerProvider, ExecSession, ImageSource
+from iarnet.sharing.controlled_provider import ControlledProvider
+from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
 
 T = TypeVar("T")
@@ -35,36 +37,67 @@ _INSTANCE_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,120}")
 
 
 class MemberScopes:
-    """Implements `ProviderScopes`. The transport has applied the access lists and the remote-access switch."""
+    """Implements `ProviderScopes`. The transport has applied the access lists and the remote-access switch.
 
-    def __init__(self, leases: LeaseService) -> None:
+    Attributes:
+        node_id: This node's ID; empty until the network has started.
+    """
+
+    def __init__(self, leases: LeaseService, controllers: ControlTable) -> None:
         self.leases = leases
+        self.node_id = ""
+        self._controllers = controllers
 
     async def get_scope(self, member: Member, provider_id: str) -> "MemberScope":
-        """Return the member's scope and renew its leases. Raises `NotFound`."""
-        found = MemberScope(member, Scope(origin_id=member.id, provider_id=provider_id), self.leases)
-        await self.leases.renew(found.scope)
+        """Return the member's own scope, or that of the origin in `provider_id`, and renew the member's leases.
+
+        Raises:
+            NotFound: The provider is not offered.
+            ProviderUnavailable: The member has adopted no application of that origin, as far as this node knows.
+        """
+        provider_id, origin_id = split_remote_id(provider_id)
+        if origin_id:
+            self._controllers.require_adopter_of_any(member.id, origin_id)
+        is_local = bool(origin_id) and origin_id == self.node_id
+        scope = Scope(origin_id=origin_id or member.id, provider_id=provider_id, is_local=is_local)
+        found = MemberScope(member, scope, self.leases, self._controllers, as_adopter=bool(origin_id))
+        await self.leases.renew(scope, member.id)
         return found
 
 
 class MemberScope:
     """Implements `ProviderScope` for one request. Raises `NotFound` unless the provider is offered."""
 
-    def __init__(self, member: Member, scope: Scope, leases: LeaseService) -> None:
+    def __init__(
+        self, member: Member, scope: Scope, leases: LeaseService, controllers: ControlTable, *, as_adopter: bool
+    ) -> None:
         self.scope = scope
         self.leases = leases
         self.partition = leases.partitions.get(scope)
         self.owner = self.partition.owner
         self._member = member
+        self._controllers = controllers
+        self._as_adopter = as_adopter
 
     @property
-    def provider(self) -> "ScopedProvider":
-        """The provider, restricted to the borrower's objects."""
+    def provider(self) -> ContainerProvider:
+        """The provider, restricted to the objects of the applications that the borrower controls."""
+        if self._as_adopter or self._controllers.has_adopted_apps(self.scope.origin_id):
+            return ControlledProvider(ScopedProvider(self), self.find_control_refusal)
         return ScopedProvider(self)
+
+    def find_control_refusal(self, app: str) -> IarnetError | None:
+        """Return why the borrower may not act on one of the scope's applications, or None."""
+        key = (self.scope.origin_id, app)
+        return self._controllers.find_refusal(self._member.id, key, as_adopter=self._as_adopter)
 
     def hold_lease(self, app: str) -> AbstractAsyncContextManager[PeerLease]:
         """Return the context in which anything is created for an application. See `LeaseService.hold`."""
-        return self.leases.hold(self.scope, self._member, _require_app_name(app))
+        if refusal := self.find_control_refusal(app):
+            raise refusal
+        entry = self._controllers.find((self.scope.origin_id, app)) if self._as_adopter else None
+        origin_name = entry.claim.origin_name if entry else ""
+        return self.leases.hold(self.scope, self._member, _require_app_name(app), origin_name)
 
     def lock_network(self, app: str) -> asyncio.Lock:
         """Return the lock that keeps an application's network and its listeners in step."""

@@ -83,7 +83,7 @@ class BorrowedGateways:
         """
         request = _parse(ConfigureRequest, payload)
         scope = await self._scopes.get_scope(member, provider_id)
-        response = await run_to_completion(self._configure_if_leased(scope, member, request))
+        response = await run_to_completion(self._configure_if_leased(scope, request))
         return response.model_dump_json().encode()
 
     async def query(self, member: Member, provider_id: str, payload: bytes) -> bytes:
@@ -92,7 +92,10 @@ class BorrowedGateways:
         scope = await self._scopes.get_scope(member, provider_id)
         leases = await self._leases.list_scope(scope.scope)
         names = {name_borrowed_app(lease): lease.app for lease in leases if lease.app in request.apps}
-        response = await _query(self._gateways.get(provider_id), request, names) if names else QueryResponse()
+        names = {name: app for name, app in names.items() if not scope.find_control_refusal(app)}
+        response = (
+            await _query(self._gateways.get(scope.scope.provider_id), request, names) if names else QueryResponse()
+        )
         return response.model_dump_json(exclude_defaults=True).encode()
 
     async def describe(self, member: Member, provider_id: str, payload: bytes) -> bytes:
@@ -101,7 +104,7 @@ class BorrowedGateways:
         if not any(lease.is_open for lease in await self._leases.list_scope(scope.scope)):
             message = f"{member.name} has no lease on node {self._leases.policy.node}."
             raise Forbidden(message, where=provider_id, hint="Deploy the application again.")
-        return (await self._gateways.get(provider_id).describe_tunnel()).model_dump_json().encode()
+        return (await self._gateways.get(scope.scope.provider_id).describe_tunnel()).model_dump_json().encode()
 
     async def remove(self, lease: PeerLease) -> None:
         """Close the listeners and tunnels of a lease's app, and release their host ports. Idempotent."""
@@ -113,12 +116,12 @@ class BorrowedGateways:
                 await self._gateways.get(lease.scope.provider_id).refresh(name)
         await self._leases.accounting.claim_host_ports(lease, _PORT_HOLDER, ())
 
-    async def _configure_if_leased(
-        self, scope: MemberScope, member: Member, request: ConfigureRequest
-    ) -> ConfigureResponse:
+    async def _configure_if_leased(self, scope: MemberScope, request: ConfigureRequest) -> ConfigureResponse:
+        if refusal := scope.find_control_refusal(request.app):
+            raise refusal
         if not any(each.app == request.app and each.is_open for each in await self._leases.list_scope(scope.scope)):
             return ConfigureResponse()
-        async with self._leases.hold(scope.scope, member, request.app) as lease, scope.lock_network(request.app):
+        async with scope.hold_lease(request.app) as lease, scope.lock_network(request.app):
             try:
                 return await self._configure(scope, lease, request)
             except (ProviderRefused, PortTaken) as error:

@@ -8,14 +8,16 @@ from sqlalchemy import Connection, Row, bindparam, func, select, update
 
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound, StaleEpoch
 from iarnet.models.app import App, AppOverrides, AppStatus
+from iarnet.models.control import ControlEntry
 from iarnet.models.source import GitSource
 from iarnet.store.base import Clock
 from iarnet.store.database import Database
 from iarnet.store.statements import delete_rows, select_rows
-from iarnet.store.tables import apps, deployments, leases, ports, sources
+from iarnet.store.tables import app_controls, apps, deployments, leases, ports, sources
 from iarnet.store.traffic import increment_traffic_version
 
 _APPS = select(apps).order_by(apps.c.name)
+_CONTROLS = select(app_controls.c.entry)
 _ANY_SOURCE = select(sources.c.commit).limit(1)
 _OTHER_RUNNING_DEPLOYMENT = (
     select(deployments.c.id)
@@ -88,11 +90,18 @@ def create_app(connection: Connection, *, name: str, git: GitSource, title: str,
     """Insert an app, or return the existing one with this name and repository URL.
 
     Raises:
-        AlreadyExists: The name belongs to an app from another repository.
+        AlreadyExists: The name belongs to an app from another repository, or to one that another node has adopted.
         InvalidInput: The name is invalid.
     """
     if app := find_app(connection, name):
         return _require_same_repository(app, git)
+    if (yielded := _find_yielded(connection, name)) and yielded.is_origin:
+        controller = yielded.claim.controller_name
+        raise AlreadyExists(
+            f"{name} was adopted by node {controller}, which controls it now.",
+            where=name,
+            hint=f"Manage it on {controller}, or choose another name.",
+        )
     last = connection.scalar(select(func.max(deployments.c.epoch)).where(deployments.c.app == name))
     app = _new_app(name=name, title=title, git=git, epoch=last or 0, created_at=now, updated_at=now)
     connection.execute(apps.insert().values({key: getattr(app, key) for key in App.model_fields}))
@@ -138,6 +147,10 @@ def _discard(connection: Connection, app: App, run_id: str) -> bool:
 def read_app(connection: Connection, name: str) -> App:
     """Return an app, or raise `NotFound`."""
     app = find_app(connection, name)
+    if app is None and (yielded := _find_yielded(connection, name)):
+        controller = yielded.claim.controller_name
+        message = f"{name} was adopted by node {controller}, which controls it now."
+        raise NotFound(message, where=name, hint=f"Manage it on {controller}.")
     if app is None:
         raise app_not_found_error(name)
     return app
@@ -163,6 +176,13 @@ def stale_epoch_error(app: App, epoch: int) -> StaleEpoch:
         where=app.name,
         hint=f"Follow the newer change with `iarnet status {app.name}`.",
     )
+
+
+def _find_yielded(connection: Connection, name: str) -> ControlEntry | None:
+    """Return the entry of an app that this node controlled or deployed before another node adopted it."""
+    entries: list[ControlEntry] = [*select_rows(connection, _CONTROLS, app=name).scalars()]
+    found = [each for each in entries if each.claim.is_adopted and (each.is_origin or each.role == "yielded")]
+    return max(found, key=lambda each: each.is_origin, default=None)
 
 
 def _row_to_app(row: Row[Any]) -> App:

@@ -13,6 +13,7 @@ from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import App, AppEvent, AppOverrides, AppStatus, Revision
 from iarnet.models.app_traffic import AppMesh, AppTraffic, BorrowedTraffic
+from iarnet.models.control import AppState, ControlEntry
 from iarnet.models.deployment import Deployment, DeploymentFailure, DeploymentProgress, DeploymentStatus
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
@@ -413,8 +414,8 @@ class PeerLeaseRepository(Protocol):
     async def save(self, lease: PeerLease) -> None:
         """Insert or replace a lease."""
 
-    async def renew(self, scope: Scope, time: datetime) -> None:
-        """Set `renewed_at` of all leases in a scope."""
+    async def renew(self, scope: Scope, time: datetime, controller_id: str | None = None) -> None:
+        """Set `renewed_at` of the leases in a scope, or only of those with this controller."""
 
     async def delete(self, lease_id: str) -> None:
         """Delete a lease if it exists."""
@@ -424,6 +425,29 @@ class PeerLeaseRepository(Protocol):
 
     async def list(self, origin_id: str | None = None, provider_id: str | None = None) -> list[PeerLease]:
         """Return the leases, ordered by ID."""
+
+
+class ControlRepository(Protocol):
+    """Which node controls each application that runs on peers, by origin and name."""
+
+    async def save(self, entry: ControlEntry) -> None:
+        """Insert or replace an entry."""
+
+    async def delete(self, origin_id: str, app: str) -> None:
+        """Delete an entry if it exists."""
+
+    async def import_app(self, entry: ControlEntry, state: AppState, deployment: Deployment) -> None:
+        """Store an adopted application with its entry, its providers and the record of its adoption, or nothing.
+
+        Raises:
+            AlreadyExists: Its name, or that of one of its instances or routes, is in use.
+        """
+
+    async def remove_app(self, app: str) -> None:
+        """Delete the records of an application that another node controls, including those of its volumes."""
+
+    async def list(self, app: str | None = None) -> list[ControlEntry]:
+        """Return the entries, ordered by application and origin."""
 
 
 class TrafficRepository(Protocol):
@@ -638,6 +662,10 @@ class Store(Protocol):
     @property
     def peer_leases(self) -> PeerLeaseRepository:
         """Leases granted to other members."""
+
+    @property
+    def controls(self) -> ControlRepository:
+        """The controllers of applications that run on peers."""
 
     @property
     def traffic(self) -> TrafficRepository:

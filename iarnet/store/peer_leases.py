@@ -21,12 +21,14 @@ class SqlPeerLeaseRepository:
 
     async def save(self, lease: PeerLease) -> None:
         """Upsert a lease."""
-        values = lease.scope.model_dump() | {"lease": lease, "renewed_at": lease.renewed_at}
+        values = lease.scope.model_dump(exclude={"is_local"}) | {"lease": lease, "renewed_at": lease.renewed_at}
         await self._database.write(lambda connection: upsert_row(connection, peer_leases, {"id": lease.id}, values))
 
-    async def renew(self, scope: Scope, time: datetime) -> None:
-        """Update the scope's leases in one statement."""
-        statement = update(peer_leases).filter_by(**scope.model_dump()).values(renewed_at=time)
+    async def renew(self, scope: Scope, time: datetime, controller_id: str | None = None) -> None:
+        """Update the selected leases in one statement."""
+        leases = await self.list(scope.origin_id, scope.provider_id)
+        ids = [lease.id for lease in leases if controller_id in (None, lease.controller_id)]
+        statement = update(peer_leases).where(peer_leases.c.id.in_(ids)).values(renewed_at=time)
         await self._database.write(lambda connection: connection.execute(statement))
 
     async def delete(self, lease_id: str) -> None:

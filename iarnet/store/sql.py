@@ -2,6 +2,7 @@
 
 from iarnet.store.apps import SqlAppRepository
 from iarnet.store.base import Clock
+from iarnet.store.controls import SqlControlRepository
 from iarnet.store.database import Database
 from iarnet.store.deployments import SqlDeploymentRepository
 from iarnet.store.domains import SqlDomainRepository
@@ -34,6 +35,7 @@ class SqlStore:
         self.peers = SqlPeerRepository(database, clock)
         self.ledger = SqlResourceLedger(database, clock)
         self.peer_leases = SqlPeerLeaseRepository(database)
+        self.controls = SqlControlRepository(database, clock)
         self.traffic = SqlTrafficRepository(database)
         self.domains = SqlDomainRepository(database)
         self.input_claims = SqlInputClaimRepository(database)

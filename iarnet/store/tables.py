@@ -17,6 +17,7 @@ from sqlalchemy import (
 from iarnet.models.analysis import Analysis
 from iarnet.models.app import AppEvent, AppOverrides, Revision
 from iarnet.models.app_traffic import AppMesh, BorrowedTraffic
+from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentFailure, DeploymentProgress
 from iarnet.models.domains import AcmeChallenge, Certificate, Domain
 from iarnet.models.instance import Instance, InstanceSpec
@@ -198,6 +199,15 @@ peer_leases = Table(
     Column("provider_id", Text, nullable=False),
     Column("lease", JsonDocument(PeerLease), nullable=False),
     Column("renewed_at", UtcDateTime, nullable=False),
+)
+
+# No foreign key: an entry describes another node's app, or outlives this node's.
+app_controls = Table(
+    "app_controls",
+    metadata,
+    Column("app", Text, primary_key=True),
+    Column("origin_id", Text, primary_key=True),
+    Column("entry", JsonDocument(ControlEntry), nullable=False),
 )
 
 ports = Table(

@@ -8,7 +8,7 @@ import asyncio
 import socket
 import tempfile
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -18,10 +18,16 @@ from temporalio.client import Client, WorkflowFailureError
 
 from activities.leases import notify_lease_workflow
 from activities.options import SHARED_TASK_QUEUE
+from iarnet.control.records import sign_record
+from iarnet.models.control import ControlEntry
 from iarnet.models.sharing import PeerLease, Scope
+from iarnet.network.membership.certificates import generate_key, load_authority
+from iarnet.network.membership.credentials import Credentials
+from iarnet.network.membership.state import MembershipFiles
 from iarnet.planning.operation_batches import MIN_BATCH_SIZE
 from iarnet.store.factory import open_store
 from tests.contract.docker_engine import engine_url
+from tests.control_records import build_claim, build_state
 from tests.e2e.gossip_state import wait_for_cursor
 from tests.e2e.harness import NodeProcess, run_node, until
 from tests.e2e.repository import Repository, repository
@@ -32,7 +38,11 @@ from tests.replay.histories import decrypt_history, save_history
 GOOD = "httpd -f -p 8080 -h /etc"
 BROKEN = "sh -c 'echo the ledger is torn; exit 1'"
 NEVER_READY = "sleep 3600"
-PORTS = {"IARNET_GATEWAY__HTTP_PORT": "18080", "IARNET_GATEWAY__HTTPS_PORT": "18443"}
+PORTS = {
+    "IARNET_GATEWAY__HTTP_PORT": "18080",
+    "IARNET_GATEWAY__HTTPS_PORT": "18443",
+    "IARNET_NETWORK__JOIN_LISTEN_ADDR": "127.0.0.1:0",
+}
 APP = """
 components:
   data: {{kind: cache, image: busybox:stable, command: httpd -f -p 6000 -h /etc, ports: [6000/tcp]}}
@@ -153,6 +163,7 @@ async def record(recorder: Recorder) -> None:
     await record_gossip(recorder)
     await record_lease(recorder)
     await record_batches(recorder)
+    await record_adoption(recorder)
 
 
 async def record_batches(recorder: Recorder) -> None:
@@ -207,6 +218,25 @@ async def record_lease(recorder: Recorder) -> None:
     await handle.result()
     await recorder.save_run("Lease-good", handle.id)
     await recorder.run("Lease-failed", "Lease", "lease.other", {"lease_id": lease.id, "node": node})
+
+
+async def record_adoption(recorder: Recorder) -> None:
+    """Write the record of a lost member to the node's store. The node reads it when it starts again."""
+    running, clock = recorder.running, partial(datetime.now, UTC)
+    await asyncio.to_thread(running.ok, "network", "init")
+    enrollment, key = MembershipFiles(running.data / "network").enrollment, generate_key()
+    authority = load_authority(enrollment.authority_key, enrollment.authority)
+    certificate = authority.issue(key.public_key(), "rack-2", admin=True, now=clock(), lifetime=timedelta(days=1))
+    lost = Credentials(key, certificate, authority.certificate, clock)
+    # An adopter's record, because that of an origin is kept only along with a lease.
+    record = sign_record(lost, build_claim(lost, lost, app="meadow"), build_state("meadow"))
+    store = await open_store(f"sqlite:///{running.data / 'iarnet.db'}", clock)
+    await store.controls.save(ControlEntry(record=record))
+    await store.aclose()
+    await asyncio.to_thread(running.kill)
+    await asyncio.to_thread(running.up)
+    await recorder.run("AdoptApp-good", "AdoptApp", "adopt.meadow", {"app": "meadow", "node": running.name})
+    await recorder.run("AdoptApp-failed", "AdoptApp", "adopt.nobody", {"app": "nobody", "node": running.name})
 
 
 async def main() -> None:

@@ -1,7 +1,7 @@
 """Offers the providers of peers to placement, and attaches each one for as long as this node uses it."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
@@ -12,12 +12,13 @@ from temporalio.service import RPCError
 
 from iarnet.errors import IarnetError
 from iarnet.gateway.base import Gateway
-from iarnet.models.network import LIVE_STATUSES, Peer
+from iarnet.models.network import LIVE_STATUSES, NodeInfo, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
+from iarnet.models.sharing import join_remote_id
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.network.base import PeerCalls
 from iarnet.providers.base import SecretReader
-from iarnet.providers.peer.candidates import describe_peer_providers
+from iarnet.providers.peer.candidates import describe_adopted_provider, describe_peer_providers
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.store.base import Clock, Store
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
@@ -54,6 +55,9 @@ class PeerProviderSupervisor:
 
     Attributes:
         create_gateway: Returns the gateway of a newly attached provider, without I/O.
+        list_adopted_origins: Returns the origins of the applications that this node has adopted. For each of them,
+            every provider is offered once more, including this node's own.
+        describe_node: Returns this node's description; None until the network has started.
     """
 
     def __init__(
@@ -71,6 +75,9 @@ class PeerProviderSupervisor:
         shares_store: bool,
     ) -> None:
         self.create_gateway: Callable[[PeerProvider], Gateway] | None = None
+        self.list_adopted_origins: Callable[[], set[str]] = set
+        self.describe_node: Callable[[], Awaitable[NodeInfo]] | None = None
+        self._own_id = ""
         self._node = node
         self._owner = owner
         self._local_provider_id = local_provider_id
@@ -114,7 +121,7 @@ class PeerProviderSupervisor:
 
     async def follow_peers(self, is_trusted: Callable[[str, str], bool]) -> None:
         """Apply the changes of the peer table until cancelled. See `describe_peer_providers` for `is_trusted`."""
-        self._is_trusted, cursor = is_trusted, 0
+        self._is_trusted, cursor = lambda id, name: id == self._own_id or is_trusted(id, name), 0
         while True:
             try:
                 await self.refresh()
@@ -130,7 +137,7 @@ class PeerProviderSupervisor:
         """Bring the states and the attached providers up to date with the peer table and the trust list."""
         async with self._lock:
             peers = [peer for peer in await self._store.peers.list_peers(self._node) if peer.verified]
-            if self._is_trusted is None or not (peers or self._infos):
+            if self._is_trusted is None or not (peers or self._infos or self.list_adopted_origins()):
                 return
             stored = {state.info.id: state for state in await self._store.providers.list_states()}
             registered = [each.id for each in await self._store.providers.list_registrations()]
@@ -143,8 +150,47 @@ class PeerProviderSupervisor:
                 is_trusted=self._is_trusted,
                 now=self._clock(),
             )
+            if self.describe_node and (self.list_adopted_origins() or any(i.adopted_origin_id for i in known)):
+                own = Peer(info=await self.describe_node(), status="alive", last_seen=self._clock())
+                self._own_id, peers = own.info.id, [*peers, own]
+                own_states = describe_peer_providers(
+                    [own], (), (), home=self._node, is_trusted=self._is_trusted, now=self._clock()
+                )
+                states += self._describe_adopted([*states, *own_states], peers, known)
+                await self._attach_recorded(stored.values())
             await self._update_attachments(peers, {state.info.id: state.info for state in states})
             await self._save_states(states, stored)
+
+    async def attach_adopted(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
+        """Attach the providers that adopted applications have records on, and an origin's scopes on one member."""
+        await self.refresh()
+        wanted = {(node_id, join_remote_id(id, origin_id)) for id in provider_ids}
+        for id, info in list(self._infos.items()):
+            if (info.node_id, info.remote_id) in wanted and id not in self._attachments:
+                self._attach(id)
+
+    def _describe_adopted(
+        self, states: Sequence[ProviderState], peers: Sequence[Peer], known: Sequence[ProviderInfo]
+    ) -> list[ProviderState]:
+        names = {peer.info.id: peer.info.name for peer in peers}
+        return [
+            state.model_copy(
+                update={
+                    "info": describe_adopted_provider(
+                        info, info.node_id, names[info.node_id], info.remote_id, origin_id=origin_id, known=known
+                    )
+                }
+            )
+            for origin_id in sorted(self.list_adopted_origins())
+            for state, info in ((state, state.info) for state in states)
+        ]
+
+    async def _attach_recorded(self, stored: Collection[ProviderState]) -> None:
+        """Attach the providers that an adoption has stored. That of the lost controller is not advertised."""
+        for info in (state.info for state in stored if state.info.adopted_origin_id):
+            if await self._has_records(info.id) and info.id not in self._attachments:
+                self._infos.setdefault(info.id, info)
+                self._attach(info.id)
 
     def _is_own(self, info: ProviderInfo) -> bool:
         """Return whether this node stored a peer's provider, possibly before it was renamed."""
@@ -166,7 +212,8 @@ class PeerProviderSupervisor:
             provider.info = advertised.get(id, provider.info).model_copy(
                 update=measured | {"trusted_with_secrets": is_trusted}
             )
-            attachment.is_forgotten = peer is None or peer.status == "revoked"
+            is_yielded = provider.info.adopted_origin_id not in ("", *self.list_adopted_origins())
+            attachment.is_forgotten = is_yielded or peer is None or peer.status == "revoked"
             await self._apply_status(provider, peer)
 
     async def _apply_status(self, provider: "PeerProvider", peer: Peer | None) -> None:

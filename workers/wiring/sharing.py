@@ -7,6 +7,7 @@ from iarnet.config.settings import Settings
 from iarnet.models.sharing import ImagePolicy, PeerLease, SharingPolicy
 from iarnet.providers.base import Providers
 from iarnet.secrets.base import SecretStore
+from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
 from iarnet.sharing.partitions import Partitions
 from iarnet.sharing.scoped_provider import MemberScopes
@@ -18,6 +19,7 @@ class NodeSharing:
 
     Attributes:
         scopes: What the handlers of members' calls use.
+        controllers: It must be loaded before members can call.
         client: The connection to Temporal. It must be set before members can call.
     """
 
@@ -28,7 +30,8 @@ class NodeSharing:
         self.client: Client | None = None
         partitions = Partitions(providers, secrets, owner, policy)
         self.leases = LeaseService(store, secrets, partitions, policy, clock, self._notify)
-        self.scopes = MemberScopes(self.leases)
+        self.controllers = ControlTable(store.controls, settings.node_name)
+        self.scopes = MemberScopes(self.leases, self.controllers)
 
     async def aclose(self) -> None:
         """Close the connections. Borrowed instances keep running."""

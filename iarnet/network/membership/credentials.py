@@ -12,6 +12,7 @@ from iarnet.network.membership.certificates import (
     MemberCertificate,
     PrivateKey,
     convert_to_pem,
+    decode_private_key,
     derive_node_id,
     encode_private_key,
     is_signed_by,
@@ -19,6 +20,7 @@ from iarnet.network.membership.certificates import (
     read_public_key,
     sign_data,
 )
+from iarnet.network.membership.encryption import seal_data, unseal_data
 from iarnet.network.membership.revocations import RevocationList
 
 # One certificate for each of 10,000 nodes, and their renewals. Failures are not cached, so strangers evict nothing.
@@ -40,7 +42,8 @@ class AccessLists:
 class Credentials:
     """A member's key and certificate, and the checks that it applies to other nodes. Certificates are DER.
 
-    `store_revocations` is called with every changed revocation list before it takes effect.
+    `store_revocations` is called with every changed revocation list before it takes effect. `authority_key` is the
+    CA's key as PEM on an admin node.
 
     Raises:
         Unauthorized: `authority` did not issue `certificate` for `key`, or did not sign `revocations`.
@@ -53,12 +56,14 @@ class Credentials:
         authority: bytes,
         clock: Callable[[], datetime],
         *,
+        authority_key: bytes = b"",
         revocations: bytes = b"",
         store_revocations: Callable[[RevocationList], None] = lambda _: None,
     ) -> None:
         self.authority = authority
         self.access_lists = AccessLists()
         self._key = key
+        self._authority_private_key = authority_key
         self._clock = clock
         self._store_revocations = store_revocations
         self._read = lru_cache(_CACHED_CERTIFICATES)(partial(read_member_certificate, authority=authority))
@@ -133,6 +138,17 @@ class Credentials:
                 hint="Check the node that sent the message, or revoke it.",
             )
         return parsed.member
+
+    def seal(self, data: bytes, context: bytes) -> bytes:
+        """Encrypt `data` to the CA's key."""
+        return seal_data(self._authority_key, data, context)
+
+    def unseal(self, sealed: bytes, context: bytes) -> bytes:
+        """Decrypt data with the CA's key. See `SealingCredentials.unseal`."""
+        if not self._authority_private_key:
+            name = self.member.name
+            raise Forbidden(f"Node {name} is not an admin node.", where=name, hint="Use an admin node.")
+        return unseal_data(decode_private_key(self._authority_private_key), sealed, context)
 
     def admit(self, certificate: bytes) -> Member:
         """Return the member if this node may have a link with it now. See `NodeCredentials.admit`."""

@@ -379,6 +379,7 @@ class Membership:
             enrollment.certificate,
             enrollment.authority,
             self._clock,
+            authority_key=enrollment.authority_key,
             revocations=enrollment.revocations,
             store_revocations=lambda revocations: self._store_revocations(credentials, revocations),
         )

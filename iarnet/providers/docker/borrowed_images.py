@@ -104,6 +104,11 @@ class BorrowedImages:
             return found
         raise self._unavailable_error(image)
 
+    async def share(self, image: str) -> None:
+        """Give the borrower an image of the engine's owner, if it exists."""
+        if await self._engine.has_image(image):
+            await self._add_tag(image, image)
+
     async def remove_built(self, app: str) -> None:
         """Remove the images that the borrower built for an application, except those that a container uses."""
         await self._remove_tags(await self._list_tags({"label": f"{APP_LABEL}={app}"}))

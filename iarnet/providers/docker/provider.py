@@ -368,6 +368,11 @@ class DockerProvider:
         running = await self._engine.query(lambda c: c.containers(filters={"label": labels}))
         await asyncio.gather(*map(end_container, running))
 
+    async def share_image(self, image: str) -> None:
+        """Tag one of the engine's images for a partition."""
+        if self._borrowed_images:
+            await self._borrowed_images.share(image)
+
     async def remove_images(self, *, keep_pending: bool = False) -> None:
         """Remove the tags of a partition's images."""
         if self._borrowed_images:

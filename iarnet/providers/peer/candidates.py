@@ -9,6 +9,7 @@ from datetime import datetime
 from iarnet.models.network import LIVE_STATUSES, AdvertisedProvider, Peer
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import Capacity, ProviderLimits
+from iarnet.models.sharing import join_remote_id
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 
 _MAX_ID_LENGTH = 63
@@ -59,13 +60,56 @@ def describe_peer_providers(
     return states
 
 
+def describe_adopted_provider(
+    info: ProviderInfo,
+    node_id: str,
+    node_name: str,
+    provider_id: str,
+    *,
+    origin_id: str,
+    known: Sequence[ProviderInfo],
+) -> ProviderInfo:
+    """Return a member's provider as the adopter of an origin's applications uses it.
+
+    It is a provider of its own, whose ID always has a hash, because it holds other objects than the adopter's scope.
+
+    Args:
+        info: Any node's description of the provider.
+        node_id: The member that owns it, which may be the adopter.
+        node_name: That member's name.
+        provider_id: Its ID on that member.
+        origin_id: The node that first deployed the applications.
+        known: The providers that keep their IDs.
+    """
+    remote_id = join_remote_id(provider_id, origin_id)
+    id = next((each.id for each in known if (each.node_id, each.remote_id) == (node_id, remote_id)), "")
+    changes = {
+        "id": id or _append_hash(derive_plain_id(node_name, provider_id), f"{node_id}/{remote_id}"),
+        "name": _clean_text(f"{provider_id} on {node_name}, for adopted applications"),
+        "type": "peer",
+        "origin": "discovered",
+        "node_id": node_id,
+        "remote_id": remote_id,
+    }
+    return info.model_copy(update=changes)
+
+
+def derive_plain_id(node_name: str, provider_id: str) -> str:
+    """Return the ID that a member's provider has on other nodes unless it is taken."""
+    name = re.sub(r"[^a-z0-9]+", "-", node_name.lower()).strip("-") or "peer"
+    return name if provider_id == LOCAL_PROVIDER_ID else f"{name}-{provider_id}"
+
+
+def _append_hash(plain: str, key: str) -> str:
+    suffix = hashlib.sha256(key.encode()).hexdigest()[:8]
+    return f"{plain[: _MAX_ID_LENGTH - len(suffix) - 1]}-{suffix}"
+
+
 def _derive_id(peer: Peer, provider: AdvertisedProvider, taken: Collection[str], *, is_ambiguous: bool) -> str:
-    name = re.sub(r"[^a-z0-9]+", "-", peer.info.name.lower()).strip("-") or "peer"
-    plain = name if provider.id == LOCAL_PROVIDER_ID else f"{name}-{provider.id}"
+    plain = derive_plain_id(peer.info.name, provider.id)
     if not is_ambiguous and plain not in taken and len(plain) <= _MAX_ID_LENGTH:
         return plain
-    suffix = hashlib.sha256(f"{peer.info.id}/{provider.id}".encode()).hexdigest()[:8]
-    unique = f"{plain[: _MAX_ID_LENGTH - len(suffix) - 1]}-{suffix}"
+    unique = _append_hash(plain, f"{peer.info.id}/{provider.id}")
     return "" if unique in taken else unique
 
 

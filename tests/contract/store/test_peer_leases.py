@@ -30,3 +30,12 @@ async def test_renews_only_one_scope(store: SqlStore) -> None:
     await store.peer_leases.renew(renewed.scope, later := NOW + timedelta(minutes=1))
     assert await store.peer_leases.list("a", "p") == [renewed.model_copy(update={"renewed_at": later})]
     assert [await store.peer_leases.find(lease.id) for lease in others] == others
+
+
+async def test_renews_only_the_leases_of_one_controller(store: SqlStore) -> None:
+    own = build_lease("a", "p")
+    adopted = own.model_copy(update={"id": "adopted", "controller_id": "admin"})
+    for lease in (own, adopted):
+        await store.peer_leases.save(lease)
+    await store.peer_leases.renew(own.scope, later := NOW + timedelta(minutes=1), "admin")
+    assert await store.peer_leases.list() == [adopted.model_copy(update={"renewed_at": later}), own]

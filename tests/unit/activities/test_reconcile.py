@@ -11,10 +11,12 @@ from hypothesis import strategies as st
 from temporalio.testing import ActivityEnvironment
 
 from activities.reconcile import ReconcileActivities, has_deferred_drift_findings
+from iarnet.control.records import sign_record
 from iarnet.errors import Conflict, NotFound, ProviderUnavailable
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.activity_io import BeginChangeInput
 from iarnet.models.component import Volume
+from iarnet.models.control import ControlEntry
 from iarnet.models.deployment import DeploymentProgress
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.provider import ProviderHealth, ProviderState
@@ -27,6 +29,8 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
+from tests.control_records import build_claim
+from tests.network_credentials import InMemoryNetwork
 from tests.stores import new_store
 
 OWNER, PROVIDER_ID = "me", "memory"
@@ -189,6 +193,19 @@ async def test_never_touches_foreign_resources(
     assert await harness.provider.list_instances("another owner") == before
     assert "iarnet-gone-web-r1-0" not in await harness.instance_names()
     await harness.store.aclose()
+
+
+async def test_never_touches_an_application_that_another_node_has_adopted(harness: ReconcileHarness) -> None:
+    await harness.create_running_app("shop", "web", "db")
+    before, network = await harness.provider.list_managed_objects(OWNER), InMemoryNetwork()
+    origin, admin = network.add_member("origin"), network.add_member("admin", admin=True)
+    record = sign_record(admin, build_claim(origin, admin), None)
+    await harness.store.controls.save(ControlEntry(record=record, role="yielded", is_origin=True))
+
+    assert await harness.run() == ()
+    await harness.store.controls.remove_app("shop")
+    assert await harness.run(remove_volumes=True) == ()
+    assert await harness.provider.list_managed_objects(OWNER) == before
 
 
 async def test_a_dry_run_changes_nothing(harness: ReconcileHarness) -> None:

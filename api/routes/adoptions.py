@@ -1,0 +1,73 @@
+"""Routes that take over the applications of lost controllers."""
+
+from typing import Annotated
+
+from fastapi import APIRouter, Depends, Path
+from pydantic import ConfigDict
+
+from api.deps import ContextDep, RunsDep, StarterDep
+from api.errors import error_responses
+from api.permissions import require
+from api.schemas.requests import PlainText
+from iarnet.control.adoption import AdoptionService
+from iarnet.errors import AlreadyExists, Conflict, NotFound, PrerequisiteMissing, StoreUnavailable
+from iarnet.models.base import AppName, Value
+from iarnet.models.control import AdoptableApp, AdoptRequest, AdoptResult
+
+router = APIRouter(prefix="/api/v1/adoptions", tags=["network"])
+
+
+class AdoptableAppList(Value):
+    """List of other controllers' applications."""
+
+    apps: list[AdoptableApp]
+
+
+class AdoptBody(Value):
+    """Options of an adoption. `origin`, a node's name or ID, selects among applications with the same name."""
+
+    model_config = ConfigDict(json_schema_extra={"examples": [{}, {"origin": "rack"}]})
+
+    origin: PlainText = ""
+
+
+async def _get_adoption(context: ContextDep) -> AdoptionService:
+    if context.adoption is None:
+        hint = "Use the API of a node that was started with `iarnet up`."
+        raise Conflict("This process serves only the API, so it cannot adopt.", where="adoptions", hint=hint)
+    return context.adoption
+
+
+@router.get(
+    "",
+    operation_id="listAdoptableApps",
+    summary="List the applications of other controllers",
+    responses=error_responses(Conflict),
+    dependencies=[require("app.adopt", "app")],
+)
+async def list_adoptable_apps(adoption: Annotated[AdoptionService, Depends(_get_adoption)]) -> AdoptableAppList:
+    """Ask the running members which applications they hold, and whether their controllers are lost."""
+    return AdoptableAppList(apps=await adoption.list_apps())
+
+
+@router.post(
+    "/{app}",
+    operation_id="adoptApp",
+    summary="Adopt an application",
+    responses=error_responses(NotFound, Conflict, AlreadyExists, PrerequisiteMissing, StoreUnavailable),
+    dependencies=[require("app.adopt", "app"), Depends(_get_adoption)],
+)
+async def adopt_app(
+    app: Annotated[AppName, Path()],
+    context: ContextDep,
+    starter: StarterDep,
+    runs: RunsDep,
+    body: AdoptBody = AdoptBody(),
+) -> AdoptResult:
+    """Make this admin node the controller of an application whose controller is lost. It can be repeated.
+
+    Healing continues in the background. The response names the secrets that were not recovered.
+    """
+    run = await starter.adopt(AdoptRequest(app=app, node=context.node, origin=body.origin))
+    result: AdoptResult = await runs.result(run.workflow_id, run.run_id, AdoptResult)
+    return result

@@ -1,0 +1,53 @@
+"""The `adopt` command."""
+
+from typing import Annotated, Any
+
+import typer
+
+from iarnet.cli.session import CliSession, get_session
+from iarnet.errors import InvalidInput
+
+_COLUMNS = ("application", "origin", "controller", "revision", "adoptable")
+_TIMEOUT_S = 120.0
+
+
+def adopt_app(
+    ctx: typer.Context,
+    app: Annotated[str, typer.Argument(metavar="APP", help="The application's name.", show_default=False)] = "",
+    origin: Annotated[
+        str,
+        typer.Option(metavar="NODE", help="The node that first deployed it, if several have used the name."),
+    ] = "",
+    lists: Annotated[bool, typer.Option("--list", help="List the applications of other controllers.")] = False,
+) -> None:
+    """Take over an application from a lost controller.
+
+    Run it on an admin node. Running instances are kept, and healing resumes.
+    """
+    session = get_session(ctx)
+    if lists == bool(app) or (lists and origin):
+        hint = "Run `iarnet adopt --list`, or `iarnet adopt APP`."
+        raise InvalidInput("Specify either an application or --list.", where="APP", hint=hint)
+    if lists:
+        _list_apps(session)
+        return
+    result = session.client.post("adoptions", app, body={"origin": origin}, within_s=_TIMEOUT_S)
+    lines = [f"Adopted {app} of {result['origin']}: revision {result['revision']} from {result['source']}."]
+    lines += [
+        f"Secret not recovered: {n}. Store it with `iarnet secrets set {n}`." for n in result["missing_secrets"]
+    ]
+    lines += [*result["notes"], f"Follow its healing with `iarnet status {app}`."]
+    session.output.print_result(result, "\n".join(lines))
+
+
+def _list_apps(session: CliSession) -> None:
+    found = session.client.get("adoptions")
+    if session.output.json or not found["apps"]:
+        session.output.print_result(found, "No running member holds an application of another controller.")
+    else:
+        session.output.print_table(_COLUMNS, map(_row, found["apps"]))
+
+
+def _row(app: dict[str, Any]) -> tuple[str, ...]:
+    adoptable = "yes" if app["is_adoptable"] else "no: its controller is running"
+    return app["app"], app["origin"], app["controller"], str(app["revision"]), adoptable

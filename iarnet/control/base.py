@@ -1,0 +1,30 @@
+"""The interface between the exchange of control records and the node around it."""
+
+from collections.abc import Collection, Sequence
+from typing import Protocol
+
+from iarnet.models.control import ControlClaim
+from iarnet.models.network import Peer
+from iarnet.network.base import SealingCredentials
+
+
+class ControlHost(Protocol):
+    """The node's network, providers and workflows."""
+
+    async def wait_for_network(self) -> None:
+        """Wait until the network has started. A workflow that a restart resumes runs before that."""
+
+    def get_credentials(self) -> SealingCredentials | None:
+        """Return the node's credentials, or None while it is not a member."""
+
+    def list_peers(self) -> Sequence[Peer]:
+        """Return the other members."""
+
+    def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
+        """Return whether a member may receive this node's secrets."""
+
+    async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
+        """Attach the providers that have records of an origin's adopted applications, and those of one member."""
+
+    async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
+        """Stop managing an application that another node controls, and delete its records. Idempotent."""

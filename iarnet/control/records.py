@@ -1,0 +1,88 @@
+"""Signing, checking, sealing and opening of control records."""
+
+import hashlib
+import zlib
+from base64 import b64decode, b64encode
+
+from iarnet.errors import Forbidden, InvalidInput, PayloadTooLarge, Unauthorized
+from iarnet.models.control import MAX_SEALED_CHARS, AppState, ControlClaim, ControlRecord
+from iarnet.network.base import SealingCredentials
+
+_MAX_STATE_BYTES = 32 * 1024 * 1024
+_HINT = "Check the node that sent the record."
+
+
+def sign_record(credentials: SealingCredentials, claim: ControlClaim, state: AppState | None) -> ControlRecord:
+    """Seal the state for the admin nodes, and sign the claim with its digest. Raises `PayloadTooLarge`."""
+    sealed = ""
+    if state:
+        data = zlib.compress(state.model_dump_json(exclude_defaults=True).encode())
+        sealed = b64encode(credentials.seal(data, _derive_context(claim))).decode()
+    if len(sealed) > MAX_SEALED_CHARS:
+        message = f"The state of {claim.app} is too large to be kept by its owners, so it cannot be adopted."
+        raise PayloadTooLarge(message, where=claim.app, hint="Make its files and variables smaller.")
+    claim = claim.model_copy(update={"state_digest": _hash(sealed)})
+    return ControlRecord(
+        claim=claim,
+        certificate=b64encode(credentials.certificate).decode(),
+        signature=b64encode(credentials.sign(_encode_claim(claim))).decode(),
+        sealed_state=sealed,
+    )
+
+
+def verify_record(credentials: SealingCredentials, record: ControlRecord) -> None:
+    """Check that the controller in the claim signed the record, and that it may control the application.
+
+    A lost controller may have been revoked, or its certificate may have expired, so neither is checked.
+
+    Raises:
+        Unauthorized: The record is forged or altered.
+        Forbidden: The signer is neither the application's origin nor an admin node.
+    """
+    claim = record.claim
+    try:
+        signer = credentials.verify(b64decode(record.certificate), _encode_claim(claim), b64decode(record.signature))
+    except ValueError:
+        raise Unauthorized(f"The control record of {claim.app} is malformed.", where=claim.app, hint=_HINT) from None
+    if (signer.id, signer.name) != (claim.controller_id, claim.controller_name):
+        raise Unauthorized(f"The controller of {claim.app} did not sign its record.", where=claim.app, hint=_HINT)
+    if record.sealed_state and _hash(record.sealed_state) != claim.state_digest:
+        raise Unauthorized(f"The state in the record of {claim.app} was altered.", where=claim.app, hint=_HINT)
+    if not (signer.admin if claim.epoch else (signer.id, signer.name) == (claim.origin_id, claim.origin_name)):
+        message = f"Node {signer.name} is not an admin node, so it cannot adopt {claim.app}."
+        raise Forbidden(message, where=signer.name, hint="Run `iarnet adopt` on an admin node.")
+
+
+def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppState:
+    """Decrypt the state in a verified record.
+
+    Raises:
+        Forbidden: This node is not an admin node.
+        Unauthorized: The state was sealed for another claim.
+        InvalidInput: The state is malformed, or describes another application.
+    """
+    app = record.claim.app
+    try:
+        data = credentials.unseal(b64decode(record.sealed_state), _derive_context(record.claim))
+        state = AppState.model_validate_json(zlib.decompressobj().decompress(data, _MAX_STATE_BYTES))
+    except (ValueError, zlib.error):
+        hint = "Run the same version of IARNet as the lost controller."
+        raise InvalidInput(f"The recorded state of {app} is malformed.", where=app, hint=hint) from None
+    instances = (part for each in state.instances for part in (each.spec, each.instance))
+    parts = (state.revision, *state.sources, *instances, *state.volumes, *state.services, *state.endpoints)
+    if {state.app.name, *(part.app for part in (*parts, *state.routes))} != {app}:
+        raise InvalidInput(f"The recorded state of {app} describes another application.", where=app, hint=_HINT)
+    return state
+
+
+def _encode_claim(claim: ControlClaim) -> bytes:
+    return b"iarnet control claim\n" + claim.model_dump_json(exclude_defaults=True).encode()
+
+
+def _derive_context(claim: ControlClaim) -> bytes:
+    """Bind a sealed state to its signer, so that an owner cannot pass off another's secrets as its own."""
+    return "\n".join(("iarnet control state", claim.origin_id, claim.app, claim.controller_id)).encode()
+
+
+def _hash(sealed: str) -> str:
+    return hashlib.sha256(sealed.encode()).hexdigest()

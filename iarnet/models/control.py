@@ -1,0 +1,241 @@
+"""The control records of applications that run on peers, and the state that an adopter needs (decision 0110)."""
+
+import hashlib
+from typing import Annotated, Literal
+
+from pydantic import Field
+
+from iarnet.models.app import App, Revision
+from iarnet.models.app_traffic import AppMesh
+from iarnet.models.base import AppName, Timestamp, Value, WorkflowRequest
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.provider import ProviderState
+from iarnet.models.source import SourceSnapshot
+from iarnet.models.traffic import Endpoint, Route, Service
+from iarnet.models.volume import VolumeRecord
+
+EXCHANGE_RECORD = "control.exchange"
+LIST_RECORDS = "control.list"
+
+MAX_SEALED_CHARS = 2 * 1024 * 1024
+
+_TERM_EPOCHS = 2**40
+_NODE_EPOCHS = 2**24
+_Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$")]
+
+
+class ControlClaim(Value):
+    """A node's statement that it controls an application.
+
+    Attributes:
+        origin_id: The node that first deployed the application. With `app`, it identifies the application.
+        created_at: Tells apart the applications that an origin has had under one name.
+        epoch: The epoch at which the controller adopted the application, or 0 if it never was adopted.
+        version: Orders the claims of one controller.
+        revision: The revision in the sealed state.
+        state_digest: The SHA-256 digest of the sealed state.
+    """
+
+    origin_id: _Name
+    origin_name: _Name
+    app: AppName
+    created_at: Timestamp
+    controller_id: _Name
+    controller_name: _Name
+    epoch: int = Field(default=0, ge=0, le=2**53)
+    version: int = Field(default=0, ge=0, le=2**53)
+    revision: int = Field(default=0, ge=0, le=2**31)
+    is_deleted: bool = False
+    state_digest: str = Field(default="", max_length=64)
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The application's identity in the network."""
+        return self.origin_id, self.app
+
+    @property
+    def is_adopted(self) -> bool:
+        """Whether the application exists, and control has moved at least once."""
+        return self.epoch > 0 and not self.is_deleted
+
+    def supersedes(self, other: "ControlClaim") -> bool:
+        """Return whether this claim replaces another one for the same key.
+
+        Controllers are ordered by (epoch, node ID). An origin cannot regain control by reusing the name.
+        """
+        if self.created_at != other.created_at:
+            return self.created_at > other.created_at and not other.is_adopted
+        return (self.epoch, self.controller_id, self.version) > (other.epoch, other.controller_id, other.version)
+
+
+class ControlRecord(Value):
+    """A claim that its controller has signed. The text fields are Base64.
+
+    `sealed_state` is an `AppState` that only admin nodes can decrypt. It is omitted where the claim is enough.
+    """
+
+    claim: ControlClaim
+    certificate: str = Field(max_length=8192)
+    signature: str = Field(max_length=256)
+    sealed_state: str = Field(default="", max_length=MAX_SEALED_CHARS, repr=False)
+
+    def omit_state(self) -> "ControlRecord":
+        """Return the record without its sealed state. The signature stays valid."""
+        return self.model_copy(update={"sealed_state": ""})
+
+
+class ControlEntry(Value):
+    """An application's newest control record, and this node's part in it.
+
+    Attributes:
+        role: `controller` if this node signed the record, `yielded` if it was the controller before, else `owner`.
+        is_origin: This node first deployed the application.
+        holders: On the controller, the members that may have an earlier record.
+        aliases: On an adopter, its IDs of the providers by the names that earlier controllers used.
+        missing_secrets: On an adopter, the secrets that were not recovered.
+        notes: On an adopter, what else was not recovered.
+    """
+
+    record: ControlRecord
+    role: Literal["owner", "controller", "yielded"] = "owner"
+    is_origin: bool = False
+    holders: tuple[str, ...] = ()
+    aliases: dict[str, str] = {}
+    missing_secrets: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    @property
+    def claim(self) -> ControlClaim:
+        """The record's claim."""
+        return self.record.claim
+
+    @property
+    def is_adopted_here(self) -> bool:
+        """Whether this node has adopted the application and still controls it."""
+        return self.role == "controller" and self.claim.is_adopted
+
+
+class ExchangeResponse(Value):
+    """A member's answer to a record: a newer one if it has any, and its providers with leases of the application."""
+
+    newer: ControlRecord | None = None
+    provider_ids: tuple[str, ...] = Field(default=(), max_length=64)
+
+
+class RecordQuery(Value):
+    """Selects the records of one application with their states, or all records without them."""
+
+    app: AppName | None = None
+    origin_id: _Name | None = None
+
+
+class RecordList(Value):
+    """A member's records."""
+
+    records: tuple[ControlRecord, ...] = ()
+
+
+class RecordedProvider(Value):
+    """A provider as the controller last saw it, and its ID `provider_id` on the member that owns it."""
+
+    node_id: _Name
+    node_name: str
+    provider_id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$")
+    state: ProviderState
+
+
+class RecordedInstance(Value):
+    """An instance and its spec."""
+
+    spec: InstanceSpec
+    instance: Instance
+
+
+class RecordedPort(Value):
+    """A host port claim. `key` is `{component}/{port}/{transport}`."""
+
+    provider_id: str
+    key: str
+    port: int = Field(ge=1, le=65535)
+    transport: Literal["tcp", "udp"]
+
+
+class RecordedSecret(Value):
+    """A secret with its version, which is part of the hashes of the instances that use it."""
+
+    value: str = Field(repr=False)
+    version: str = Field(pattern=r"^[0-9a-f]{24}$")
+
+
+class AppState(Value):
+    """The part of a controller's store that describes one application. Provider IDs are the controller's.
+
+    Attributes:
+        aliases: Further names of providers in placement constraints.
+        entry_providers: The provider whose host is each published component's address.
+        domains: The host names of the domains, which only the controller serves.
+        secrets: By name; null for those that cannot be recovered.
+    """
+
+    app: App
+    revision: Revision
+    sources: tuple[SourceSnapshot, ...] = ()
+    providers: tuple[RecordedProvider, ...] = ()
+    aliases: dict[str, str] = {}
+    instances: tuple[RecordedInstance, ...] = ()
+    volumes: tuple[VolumeRecord, ...] = ()
+    ports: tuple[RecordedPort, ...] = ()
+    services: tuple[Service, ...] = ()
+    endpoints: tuple[Endpoint, ...] = ()
+    routes: tuple[Route, ...] = ()
+    mesh: AppMesh | None = None
+    entry_providers: dict[str, str] = {}
+    domains: tuple[str, ...] = ()
+    secrets: dict[str, RecordedSecret | None] = {}
+
+
+class AdoptRequest(WorkflowRequest):
+    """Input of `AdoptApp`. `node` adopts. `origin`, a name or ID, selects among applications with the same name."""
+
+    app: AppName
+    node: str
+    origin: str = ""
+
+
+class AdoptInput(Value):
+    """Input of the activity that adopts an application."""
+
+    request: AdoptRequest
+    actor: str
+
+
+class AdoptResult(Value):
+    """Result of `AdoptApp`. `notes` describe what was not recovered besides `missing_secrets`."""
+
+    app: AppName
+    origin: str = Field(examples=["rack"])
+    revision: int
+    source: str = Field(examples=["https://github.com/example/shop"])
+    missing_secrets: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+class AdoptableApp(Value):
+    """An application of another controller. `is_adoptable` means that the controller is lost."""
+
+    app: AppName
+    origin: str = Field(examples=["rack"])
+    origin_id: str
+    controller: str = Field(examples=["rack"])
+    revision: int
+    is_adoptable: bool
+
+
+def derive_adoption_epoch(newest: int, node_id: str) -> int:
+    """Return the epoch at which a node adopts an application whose newest known epoch is `newest`.
+
+    It is far above every epoch that the previous controller can still reach. Nodes that adopt at the same time get
+    separate ranges, so the changes of the loser do not fence out the winner.
+    """
+    rank = int.from_bytes(hashlib.sha256(node_id.encode()).digest()[:2])
+    return (newest // _TERM_EPOCHS + 1) * _TERM_EPOCHS + rank * _NODE_EPOCHS

@@ -1,0 +1,273 @@
+"""Control records and adoption among members with real stores, gossip and mTLS, but without providers."""
+
+import asyncio
+from base64 import b64decode
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import AsyncExitStack
+from datetime import timedelta
+from pathlib import Path
+from secrets import token_bytes, token_hex
+
+import pytest
+
+from iarnet.config.settings import Settings
+from iarnet.control.adoption import AdoptionService
+from iarnet.control.exchange import RecordExchange
+from iarnet.control.records import open_record, sign_record, verify_record
+from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound, StaleEpoch, Unauthorized
+from iarnet.models.component import EnvVar
+from iarnet.models.control import (
+    EXCHANGE_RECORD,
+    LIST_RECORDS,
+    AdoptRequest,
+    AdoptResult,
+    AppState,
+    ControlClaim,
+    ControlEntry,
+    RecordedSecret,
+    derive_adoption_epoch,
+)
+from iarnet.models.network import Peer
+from iarnet.models.source import GitSource
+from iarnet.network.base import SealingCredentials
+from iarnet.network.loopback import LoopbackCalls
+from iarnet.providers.registry import ProviderRegistry
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.store.sql import SqlStore
+from tests.control_records import CREATED_AT, build_claim, build_record, build_state
+from tests.integration.member_credentials import now
+from tests.members import Members, RunningMember, create_members, wait_until
+from tests.network_credentials import InMemoryNetwork
+from tests.stores import new_store
+from workers.wiring.sharing import NodeSharing
+
+SECRET = RecordedSecret(value="correct horse", version="ab" * 12)
+
+
+class Node:
+    """A member that exchanges records and adopts. It is its own `ControlHost`."""
+
+    def __init__(self, member: RunningMember, store: SqlStore, directory: Path) -> None:
+        self.member, self.store, name = member, store, member.name
+        self.secrets = EncryptedSecretStore(store.secrets, token_bytes(32))
+        providers = ProviderRegistry(node=name, owner=name, secrets=self.secrets)
+        sharing = NodeSharing(Settings(data_dir=directory, node_name=name), store, self.secrets, providers, name, now)
+        self.table, calls = sharing.controllers, LoopbackCalls(member.calls, member.methods)
+        calls.get_member = lambda: member.credentials.member
+        shared = (store, self.secrets, self.table, sharing.leases)
+        self.exchange = RecordExchange(*shared, calls, self, now, publishes=True)
+        self.exchange.register(member.methods)
+        self.adoption = AdoptionService(*shared, self.exchange, calls, self, now, node=name, owner=name)
+
+    async def adopt(self, origin: str = "") -> AdoptResult:
+        request = AdoptRequest(app="shop", node=self.member.name, origin=origin)
+        return await self.adoption.adopt(request, actor="tester", run_id=token_hex(8))
+
+    async def wait_for_network(self) -> None:
+        """Return at once: the member has started."""
+
+    def get_credentials(self) -> SealingCredentials:
+        return self.member.credentials
+
+    def list_peers(self) -> Sequence[Peer]:
+        return self.member.mode.list_peers()
+
+    def is_trusted_with_secrets(self, node_id: str, name: str) -> bool:
+        return False
+
+    async def attach_providers(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
+        """Do nothing: the applications have no instances."""
+
+    async def release_app(self, claim: ControlClaim, *, is_origin: bool) -> None:
+        await self.store.controls.remove_app(claim.app)
+
+
+class Network:
+    """An admin node and an owner, and a way to add more nodes."""
+
+    admin: Node
+    owner: Node
+
+    def __init__(self, members: Members, add: Callable[[RunningMember], Awaitable[Node]]) -> None:
+        self.members, self._add = members, add
+
+    async def add(self, name: str, *, admin: bool = False) -> Node:
+        return await self._add(await self.members.add(name, admin=admin))
+
+    async def lose_controller(self, state: AppState, name: str = "lost") -> None:
+        """Leave the record of a member that is not running with the owner."""
+        await self.owner.table.save(ControlEntry(record=build_record(self.members.network.add_member(name), state)))
+
+
+@pytest.fixture
+async def network(tmp_path: Path) -> AsyncIterator[Network]:
+    async with AsyncExitStack() as stack:
+
+        async def add(member: RunningMember) -> Node:
+            store = await new_store(tmp_path / member.name / "iarnet.db", now)
+            stack.push_async_callback(store.aclose)
+            return Node(member, store, tmp_path)
+
+        created = Network(await stack.enter_async_context(create_members()), add)
+        created.admin, created.owner = await created.add("admin", admin=True), await created.add("owner")
+        yield created
+
+
+def build_state_with_secrets(**secrets: RecordedSecret | None) -> AppState:
+    env = tuple(EnvVar(name=name.upper(), secret=name) for name in secrets)
+    return build_state(env=env).model_copy(update={"secrets": secrets})
+
+
+def test_only_admin_nodes_read_a_state_and_only_under_its_own_claim() -> None:
+    authority = InMemoryNetwork()
+    origin, owner, admin = (authority.add_member(name, admin=name == "admin") for name in ("a", "b", "admin"))
+    record = build_record(origin, state := build_state_with_secrets(token=SECRET))
+
+    assert open_record(admin, record) == state
+    assert b"shop" not in b64decode(record.sealed_state)
+    with pytest.raises(Forbidden):
+        open_record(owner, record)
+    with pytest.raises(Unauthorized):
+        open_record(admin, record.model_copy(update={"claim": build_claim(owner)}))
+
+
+def test_owner_cannot_forge_or_alter_a_record() -> None:
+    authority = InMemoryNetwork()
+    origin, owner = authority.add_member("origin"), authority.add_member("owner")
+    record = build_record(origin, build_state())
+    injected = sign_record(owner, build_claim(origin), build_state(capabilities=("SYS_ADMIN",)))
+    verify_record(owner, record)
+    verify_record(owner, record.omit_state())
+
+    for forged in (
+        injected,
+        record.model_copy(update={"sealed_state": injected.sealed_state}),
+        record.model_copy(update={"claim": injected.claim, "sealed_state": injected.sealed_state}),
+        record.model_copy(update={"signature": "?"}),
+    ):
+        with pytest.raises(Unauthorized):
+            verify_record(owner, forged)
+    for epoch in (0, 2**40):
+        with pytest.raises(Forbidden, match="not an admin node"):
+            verify_record(origin, sign_record(owner, build_claim(origin, owner, epoch=epoch), None))
+
+
+def test_state_of_another_application_is_refused() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    state = build_state().model_copy(update={"revision": build_state("bank").revision})
+    with pytest.raises(InvalidInput, match="another application"):
+        open_record(admin, build_record(origin, state))
+
+
+def test_origin_cannot_supersede_its_adopter_until_the_application_is_deleted() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    adopted = build_claim(origin, admin, epoch=derive_adoption_epoch(7, admin.member.id))
+    later, recreated = build_claim(origin, version=2**50), build_claim(origin, created_at=CREATED_AT + timedelta(1))
+
+    assert adopted.supersedes(later)
+    assert not later.supersedes(adopted)
+    assert not recreated.supersedes(adopted)
+    assert recreated.supersedes(adopted.model_copy(update={"is_deleted": True}))
+    assert derive_adoption_epoch(adopted.epoch + 1000, origin.member.id) > adopted.epoch + 1000
+
+
+async def test_adoption_restores_secrets_names_the_missing_ones_and_can_be_repeated(network: Network) -> None:
+    state = build_state_with_secrets(token=SECRET, gone=None)
+    private = state.app.model_copy(update={"git": GitSource(url="https://example.com/shop", credential="git")})
+    await network.lose_controller(state.model_copy(update={"app": private}))
+    admin = network.admin
+    assert [(each.origin, each.is_adoptable) for each in await admin.adoption.list_apps()] == [("lost", True)]
+
+    result = await admin.adopt()
+
+    assert result.missing_secrets == ("credentials/git", "gone")
+    assert (await admin.secrets.get("token"), await admin.secrets.get_version("token")) == (
+        SECRET.value,
+        SECRET.version,
+    )
+    assert (await admin.store.apps.get("shop")).git.credential is None
+    assert await admin.store.revisions.get("shop", 1) == state.revision
+    assert [each.claim.controller_name for each in network.owner.table.list_entries()] == ["admin"]
+    assert await admin.adopt() == result
+    assert await admin.adoption.list_apps() == []
+
+
+async def test_adoption_is_refused_without_changing_anything(network: Network) -> None:
+    admin, owner = network.admin, network.owner
+    with pytest.raises(NotFound):
+        await admin.adopt()
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await owner.adopt()
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await owner.member.calls.call(admin.member.id, LIST_RECORDS, b"{}")
+
+    await owner.table.save(ControlEntry(record=build_record(owner.member.credentials, build_state())))
+    await network.lose_controller(build_state(capabilities=("SYS_ADMIN",)), "privileged")
+    await network.lose_controller(build_state_with_secrets(token=None), "prying")
+    await network.lose_controller(build_state_with_secrets(token=SECRET), "replacing")
+    await admin.secrets.put("token", "the admin's own")
+    for origin, problem in {
+        "": "Several nodes",
+        "owner": "is running",
+        "privileged": "SYS_ADMIN",
+        "prying": "has a different one",
+        "replacing": "has a different one",
+    }.items():
+        with pytest.raises(Conflict, match=problem):
+            await admin.adopt(origin)
+
+    assert (await admin.store.apps.list(), await admin.store.controls.list()) == ([], [])
+    assert await admin.secrets.get("token") == "the admin's own"
+    await admin.store.apps.create("shop", GitSource(url="https://example.com/other"))
+    with pytest.raises(AlreadyExists, match="already has an application"):
+        await admin.adopt("replacing")
+
+
+async def test_owner_refuses_the_claim_of_a_member_that_is_no_admin(network: Network) -> None:
+    usurper, origin = network.owner.member, network.members.network.add_member("lost")
+    record = sign_record(usurper.credentials, build_claim(origin, usurper.credentials), None)
+    with pytest.raises(Forbidden, match="not an admin node"):
+        await usurper.calls.call(network.admin.member.id, EXCHANGE_RECORD, record.model_dump_json().encode())
+    assert network.admin.table.list_entries() == []
+
+
+async def test_simultaneous_adoptions_converge(network: Network) -> None:
+    admins = [network.admin, await network.add("rival", admin=True)]
+    await network.lose_controller(build_state())
+
+    results = await asyncio.gather(*(admin.adopt() for admin in admins), return_exceptions=True)
+
+    assert all(isinstance(result, AdoptResult | StaleEpoch | Conflict) for result in results)
+    nodes = (*admins, network.owner)
+    await wait_until(lambda: len({e.claim.controller_id for n in nodes for e in n.table.list_entries()}) == 1)
+    (entry,) = network.owner.table.list_entries()
+    winner, loser = sorted(admins, key=lambda admin: admin.member.id != entry.claim.controller_id)
+    assert await winner.store.apps.get("shop")
+    assert await loser.store.apps.list() == []
+
+
+async def test_returning_origin_yields_and_gets_the_name_back_after_the_deletion(network: Network) -> None:
+    origin, state = await network.add("origin"), build_state()
+    record = build_record(origin.member.credentials, state)
+    await network.owner.table.save(ControlEntry(record=record))
+    await origin.table.save(ControlEntry(record=record, role="controller", is_origin=True))
+    await origin.store.apps.create("shop", state.app.git)
+    await origin.member.stop()
+    await wait_until(lambda: any(peer.status == "dead" for peer in network.admin.list_peers()))
+    await network.admin.adopt()
+    exchange = asyncio.create_task(network.admin.exchange.run())
+
+    await origin.member.start()
+
+    await wait_until(lambda: origin.table.list_entries()[0].role == "yielded" and not origin.table.yielding)
+    with pytest.raises(NotFound, match="adopted by node admin"):
+        await origin.store.apps.get("shop")
+    with pytest.raises(AlreadyExists, match="adopted by node admin"):
+        await origin.store.apps.create("shop", state.app.git)
+    await network.admin.store.apps.delete("shop")
+    await wait_until(lambda: origin.table.list_entries()[0].claim.is_deleted)
+    assert await origin.store.apps.create("shop", state.app.git)
+    exchange.cancel()
+    await asyncio.wait([exchange])
