@@ -21,7 +21,7 @@ from iarnet.errors import (
     Unauthorized,
 )
 from iarnet.models.network import Member
-from iarnet.network.base import MAX_MESSAGE_BYTES, MAX_PAYLOAD_BYTES, PeerStream
+from iarnet.network.base import MAX_MESSAGE_BYTES, MAX_PAYLOAD_BYTES, MemberLocation, PeerStream
 from iarnet.network.membership.credentials import AccessLists
 from iarnet.network.transport import connections, relay
 from iarnet.network.transport.call_client import CallClient
@@ -206,6 +206,23 @@ async def test_another_member_at_the_address_receives_nothing(pair: Pair) -> Non
     finally:
         await pool.aclose()
     assert service.payloads == [b"public"]
+
+
+async def test_call_uses_a_route_that_is_advertised_while_it_connects(pair: Pair) -> None:
+    current = pair.caller.mode.engine.locate_member(pair.target.id)
+    assert current
+    known = replace(current, addresses=())
+
+    def list_routes(node_id: str, location: MemberLocation) -> list[connections.Route]:
+        nonlocal known
+        known = current
+        return list_direct_routes(node_id, location)
+
+    pool = ConnectionPool(pair.caller.credentials, list_routes, DEADLINE_S)
+    try:
+        assert await CallClient(pair.caller.credentials, lambda _: known, pool).call(pair.target.id, "echo", b"x")
+    finally:
+        await pool.aclose()
 
 
 @both_routes

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, suppress
 from functools import partial
 
 import grpc
@@ -69,7 +69,7 @@ class CallClient:
         check = partial(self._admit, node_id, location)
         async with AsyncExitStack() as stack:
             async with require_access(check):
-                connection = await stack.enter_async_context(self._pool.borrow(node_id, location))
+                connection = await stack.enter_async_context(self._borrow(node_id, location))
                 stream = await self._start_stream(stack, connection, location.name, method, provider_id)
             await stack.enter_async_context(watch_access(check, stream.fail))
             # An early error is raised by `receive`, after the messages that preceded it.
@@ -81,7 +81,7 @@ class CallClient:
         location = await self._find_member(node_id)
         async with (
             require_access(partial(self._admit, node_id, location)),
-            self._pool.borrow(node_id, location) as connection,
+            self._borrow(node_id, location) as connection,
             connection.call_slots,
         ):
             response = await self._send_request(connection, location.name, request, deadline)
@@ -149,6 +149,9 @@ class CallClient:
                 raise NodeUnreachable(message, where=shown, hint="See `iarnet peers`.")
             await asyncio.sleep(_LOCATE_INTERVAL_S)
         return location
+
+    def _borrow(self, node_id: str, known: MemberLocation) -> AbstractAsyncContextManager[Connection]:
+        return self._pool.borrow(node_id, lambda: self._locate(node_id) or known)
 
     def _admit(self, node_id: str, known: MemberLocation) -> None:
         self._credentials.admit((self._locate(node_id) or known).certificate)

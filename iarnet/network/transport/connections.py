@@ -64,11 +64,14 @@ class ConnectionPool:
         self.is_closed = False
 
     @asynccontextmanager
-    async def borrow(self, node_id: str, location: MemberLocation) -> AsyncIterator[Connection]:
-        """Yield a connection to the member, which stays open during the block. Raises `NodeUnreachable`."""
+    async def borrow(self, node_id: str, locate: Callable[[], MemberLocation]) -> AsyncIterator[Connection]:
+        """Yield a connection to the member, which stays open during the block. Raises `NodeUnreachable`.
+
+        `locate` returns the member's current location.
+        """
         connection = self._current.get(node_id)
         if connection is None or not self._is_usable(connection):
-            connection = await self._await_connection(node_id, location)
+            connection = await self._await_connection(node_id, locate)
         connection.users += 1
         try:
             yield connection
@@ -89,12 +92,13 @@ class ConnectionPool:
         is_ready = connection.channel.get_state() == grpc.ChannelConnectivity.READY
         return bool(is_ready) and connection.identity == self._credentials.tls
 
-    async def _await_connection(self, node_id: str, location: MemberLocation) -> Connection:
+    async def _await_connection(self, node_id: str, locate: Callable[[], MemberLocation]) -> Connection:
+        location = locate()
         if self.is_closed:
             raise create_closed_error(location.name)
         task = self._connecting.get(node_id)
         if task is None:
-            task = self._connecting[node_id] = asyncio.create_task(self._connect(node_id, location))
+            task = self._connecting[node_id] = asyncio.create_task(self._connect(node_id, locate))
             task.add_done_callback(lambda _: self._connecting.pop(node_id))
         await asyncio.wait([task])
         if task.cancelled() or self.is_closed:
@@ -103,7 +107,14 @@ class ConnectionPool:
             raise type(result)(result.message, where=result.where, hint=result.hint)
         return result
 
-    async def _connect(self, node_id: str, location: MemberLocation) -> Connection | IarnetError:
+    async def _connect(self, node_id: str, locate: Callable[[], MemberLocation]) -> Connection | IarnetError:
+        result = await self._race_routes(node_id, tried := locate())
+        # A member behind NAT advertises its relays only after it has joined or restarted.
+        if isinstance(result, IarnetError) and (current := locate()) != tried:
+            return await self._race_routes(node_id, current)
+        return result
+
+    async def _race_routes(self, node_id: str, location: MemberLocation) -> Connection | IarnetError:
         attempts: list[asyncio.Task[Connection | IarnetError]] = []
         winner = None
         try:
