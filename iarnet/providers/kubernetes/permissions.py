@@ -1,0 +1,61 @@
+"""The RBAC permissions that a Kubernetes provider uses. The manifests and the Helm chart grant exactly these.
+
+Server-side apply needs `patch`, and also `create` if the object is new.
+See https://kubernetes.io/docs/reference/access-authn-authz/rbac/.
+"""
+
+from dataclasses import dataclass
+
+from iarnet.config.kubernetes import KubernetesOptions
+
+_READ = ("get", "list", "watch")
+_MANAGE = (*_READ, "create", "patch", "delete")
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A rule of a Role or ClusterRole.
+
+    Attributes:
+        group: The API group; empty for the core group.
+        resource: The plural name, with a subresource after a slash.
+        is_cluster_wide: Only a ClusterRole can grant it, even if all applications share one namespace.
+        feature: What is unavailable without the rule. If empty, the provider cannot work without it.
+    """
+
+    group: str
+    resource: str
+    verbs: tuple[str, ...]
+    is_cluster_wide: bool = False
+    feature: str = ""
+
+
+RULES = (
+    Rule("apps", "deployments", _MANAGE),
+    Rule("apps", "statefulsets", _MANAGE),
+    Rule("batch", "jobs", _MANAGE),
+    Rule("", "pods", (*_READ, "delete")),
+    Rule("", "pods/log", ("get",)),
+    # A WebSocket upgrade is a GET request, and newer API servers check `create` as well.
+    Rule("", "pods/exec", ("get", "create")),
+    Rule("", "events", _READ),
+    Rule("", "services", _MANAGE),
+    Rule("", "secrets", _MANAGE),
+    Rule("", "configmaps", _MANAGE),
+    Rule("", "persistentvolumeclaims", _MANAGE),
+    Rule("policy", "poddisruptionbudgets", _MANAGE),
+    Rule("networking.k8s.io", "networkpolicies", _MANAGE),
+    Rule("networking.k8s.io", "ingresses", _MANAGE),
+    Rule("metrics.k8s.io", "pods", ("list",), feature="resource usage"),
+    Rule("", "nodes", _READ, is_cluster_wide=True, feature="the capacity of cluster nodes"),
+    Rule("", "pods", ("list", "watch"), is_cluster_wide=True, feature="the requests of other workloads"),
+)
+"""The rules for applications that share one namespace."""
+
+NAMESPACE_RULE = Rule("", "namespaces", _MANAGE, is_cluster_wide=True)
+"""The additional rule for `namespace_per_app`, with which all other rules must be cluster-wide too."""
+
+
+def list_rules(options: KubernetesOptions) -> tuple[Rule, ...]:
+    """Return the rules that a provider with these options uses."""
+    return (*RULES, NAMESPACE_RULE) if options.namespace_per_app else RULES
