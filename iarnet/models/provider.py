@@ -12,7 +12,7 @@ from iarnet.models.sharing import split_remote_id
 ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"]
 ProviderOrigin = Literal["internal", "external", "discovered"]
 ProviderStatus = Literal["active", "unreachable", "draining"]
-NetworkingKind = Literal["gateway", "direct"]
+NetworkingKind = Literal["gateway", "direct", "native"]
 ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
 
 _Port = Annotated[int, Field(ge=1, le=65535)]
@@ -29,6 +29,7 @@ class ProviderCapabilities(Value):
         port_inspection: It implements `PortInspection`.
         container_options: The fields of `ContainerOptions` that a component may set; null means all.
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
+        native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
         lowest_port: The lowest port that the gateway may bind.
@@ -45,6 +46,7 @@ class ProviderCapabilities(Value):
     port_inspection: bool = True
     container_options: tuple[str, ...] | None = None
     gateway: bool = False
+    native_services: bool = False
     tunnels: bool = False
     host_port_range: tuple[_Port, _Port] | None = None
     lowest_port: int = 1
@@ -53,6 +55,8 @@ class ProviderCapabilities(Value):
     @property
     def networking(self) -> NetworkingKind:
         """How the provider's instances reach each other and are published."""
+        if self.native_services:
+            return "native"
         return "gateway" if self.gateway else "direct"
 
 

@@ -13,6 +13,9 @@ PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
 HTTP_PROTOCOLS: tuple[PortProtocol, ...] = ("http", "grpc", "websocket")
 """Protocols that are routed per request. All others are routed per connection."""
 
+PENDING_PUBLIC_HOST = "load-balancer.invalid"
+"""Stands in an instance's spec for the address of a load balancer, which its provider inserts at deployment."""
+
 DomainName = Annotated[str, StringConstraints(pattern=r"^(\*\.)?[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?$")]
 
 
@@ -53,13 +56,17 @@ class ServedPort(Value):
 
 
 class Service(ServedPort):
-    """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet` and `bridge`."""
+    """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet` and `bridge`.
+
+    `public_host` is where `host_port` is reached, if not on the provider's host: a cluster node or a load balancer.
+    """
 
     app: AppName
     provider_id: str
     address: str
     subnet: str
     bridge: str = ""
+    public_host: str = ""
 
     @property
     def name(self) -> str:

@@ -295,6 +295,22 @@ class AppNetworks(Protocol):
         ...
 
 
+class NativeServices(Protocol):
+    """A platform whose own services carry the traffic. Declared by `capabilities.native_services`.
+
+    Its `Gateway` manages these services. If it has a `host_port_range`, all applications share these ports. Otherwise
+    each published component gets a load balancer with ports of its own.
+    """
+
+    def resolves_name(self, app: str, component: str) -> bool:
+        """Return whether the platform resolves a component's name even in instances that were created before it."""
+        ...
+
+    async def get_public_host(self) -> str:
+        """Return the host of published ports, or `PENDING_PUBLIC_HOST` if each component gets a load balancer."""
+        ...
+
+
 class Exec(Protocol):
     """Commands in running instances. Declared by `capabilities.exec`."""
 

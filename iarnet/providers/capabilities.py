@@ -13,6 +13,7 @@ from iarnet.providers.base import (
     ImageCatalog,
     ImageSource,
     ImageStore,
+    NativeServices,
     PortInspection,
     Provider,
 )
@@ -47,6 +48,13 @@ def require_app_networks(provider: Provider) -> AppNetworks:
     if not provider.info.capabilities.app_networks:
         raise _unsupported_error(provider, "application networks")
     return cast(AppNetworks, provider)
+
+
+def require_native_services(provider: Provider) -> NativeServices:
+    """Return the provider's native services. Raises `ProviderRefused`."""
+    if not provider.info.capabilities.native_services:
+        raise _unsupported_error(provider, "native services")
+    return cast(NativeServices, provider)
 
 
 def require_exec(provider: Provider) -> Exec:

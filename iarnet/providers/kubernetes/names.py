@@ -19,6 +19,8 @@ NAME_LABEL = "iarnet.name"
 """Selects the objects of one instance. Its value is shortened if necessary; `NAME_ANNOTATION` has the full name."""
 REVISION_LABEL = "iarnet.revision"
 REPLICA_LABEL = "iarnet.replica"
+ADDRESS_INDEX_LABEL = "iarnet.address-index"
+"""On a component's Service, the index by which `InstanceSpec.gateway_hosts` refers to its cluster IP."""
 
 NAME_ANNOTATION = "iarnet.name"
 """The name of the instance, or the key of the volume, that an object belongs to."""
@@ -110,6 +112,11 @@ class KubernetesNames:
 
     def _build(self, readable: str, *identity: str, length: int = MAX_LABEL_LENGTH) -> str:
         return _append_hash(readable, "\n".join((self.owner, *identity)), length)
+
+
+def build_port_name(port: int, transport: str) -> str:
+    """Return the name of a port in containers and Services, such as `tcp-8080`."""
+    return f"{transport}-{port}"
 
 
 def is_dns_label(name: str) -> bool:
