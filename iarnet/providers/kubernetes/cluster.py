@@ -1,0 +1,95 @@
+"""One installation's view of a cluster: its own objects, and writes that never touch any others."""
+
+from iarnet.config.kubernetes import KubernetesOptions
+from iarnet.errors import AlreadyExists, SpecMismatch
+from iarnet.providers.kubernetes.cache import Watch, WatchCache
+from iarnet.providers.kubernetes.client import KubernetesClient
+from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
+from iarnet.providers.kubernetes.names import KubernetesNames
+
+
+class Cluster:
+    """The client, watch cache, names and options that all parts of a provider share."""
+
+    def __init__(self, client: KubernetesClient, owner: str, options: KubernetesOptions) -> None:
+        self.client = client
+        self.cache = WatchCache(client)
+        self.options = options
+        self.names = KubernetesNames(owner, options.shared_namespace)
+        self.provider_id = client.provider_id
+
+    async def watch(self, kind: Kind) -> Watch:
+        """Return the watch of the owner's objects of a kind, in all namespaces that it uses."""
+        return await self.cache.watch(kind, self.names.shared_namespace or None, labels=self.names.selector())
+
+    async def create_owned(self, manifest: Object) -> Object:
+        """Create an object unless the owner has one with its name, and return the one that exists.
+
+        Unlike server-side apply, creation cannot take over an object that someone else creates at the same time.
+
+        Raises:
+            SpecMismatch: An object without the owner's label has the name.
+        """
+        kind, metadata = get_kind(manifest), manifest["metadata"]
+        try:
+            return await self.client.create(manifest)
+        except AlreadyExists:
+            existing = await self.get_owned(kind, metadata.get("namespace"), metadata["name"])
+            return existing or await self.client.create(manifest)
+
+    async def apply_owned(self, manifest: Object) -> Object:
+        """Create or update an object by server-side apply. Raises `SpecMismatch` if it is not the owner's."""
+        kind, metadata = get_kind(manifest), manifest["metadata"]
+        existing = await self.get_owned(kind, metadata.get("namespace"), metadata["name"])
+        precondition = {"uid": existing["metadata"]["uid"]} if existing else {}
+        return await self.client.apply(manifest | {"metadata": metadata | precondition})
+
+    async def delete_owned(self, kind: Kind, namespace: str | None, name: str) -> None:
+        """Start deleting an object if it exists. Raises `SpecMismatch` if it is not the owner's."""
+        if existing := await self.get_owned(kind, namespace, name):
+            await self.delete(existing)
+
+    async def get_owned(self, kind: Kind, namespace: str | None, name: str) -> Object | None:
+        """Read an object from the server, or return None. Raises `SpecMismatch` if it is not the owner's."""
+        found = await self.client.get(kind, namespace, name)
+        if found is not None and not self.names.owns(found):
+            raise self.build_foreign_error(found)
+        return found
+
+    async def delete(self, found: Object) -> None:
+        """Start deleting exactly this object. Raises `Conflict` if another one has taken its name."""
+        metadata = found["metadata"]
+        await self.client.delete(get_kind(found), metadata.get("namespace"), metadata["name"], uid=metadata["uid"])
+
+    def build_foreign_error(self, found: Object, needed_by: str = "") -> SpecMismatch:
+        """Return the error for an object that has a name which IARNet needs, but not the owner's label."""
+        subject = f"{needed_by} needs the name of {found['kind']}" if needed_by else found["kind"]
+        which = ", which" if needed_by else ""
+        return SpecMismatch(
+            f"{subject} {found['metadata']['name']}{which} already exists and is not managed by this node.",
+            where=f"provider {self.provider_id}",
+            hint=f"It was left unchanged. Check it with `{format_describe_command(found)}`, and delete it if unused.",
+        )
+
+    async def aclose(self) -> None:
+        """Stop all watches and close all connections."""
+        await self.cache.aclose()
+        await self.client.aclose()
+
+
+def format_describe_command(found: Object) -> str:
+    """Return the `kubectl` command that shows an object and its events."""
+    metadata = found["metadata"]
+    namespace = f" -n {metadata['namespace']}" if metadata.get("namespace") else ""
+    return f"kubectl describe {found['kind'].lower()} {metadata['name']}{namespace}"
+
+
+def is_terminating(found: Object) -> bool:
+    """Return whether an object's deletion has started."""
+    return "deletionTimestamp" in found["metadata"]
+
+
+def get_condition(found: Object, name: str) -> Object:
+    """Return one of the conditions in an object's status, or an empty dictionary."""
+    conditions = found.get("status", {}).get("conditions") or ()
+    return next((condition for condition in conditions if condition["type"] == name), {})
