@@ -39,8 +39,11 @@ class Gateway(Protocol):
         """
         ...
 
-    async def describe_tunnel(self) -> TunnelGateway:
-        """Prepare for tunnels, and return how other gateways reach and recognize this one."""
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
+        """Prepare for tunnels, and return how other gateways reach and recognize this one.
+
+        A cluster has a gateway pod per app, and needs `app`. Other gateways give the same answer for all apps.
+        """
         ...
 
     async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:

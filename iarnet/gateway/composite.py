@@ -62,9 +62,9 @@ class CompositeGateway:
         gateways = await self._gateways_routing_to(instance)
         await asyncio.gather(*(gateway.drain_endpoint(instance, within_s, hold=hold) for gateway in gateways))
 
-    async def describe_tunnel(self) -> TunnelGateway:
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Describe the local gateway."""
-        return await self._gateway_for(self._local).describe_tunnel()
+        return await self._gateway_for(self._local).describe_tunnel(app)
 
     async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the endpoint loads of all reachable gateways."""

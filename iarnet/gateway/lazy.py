@@ -79,10 +79,10 @@ class LazyGateway:
         """Drain an instance, even if the real gateway cannot start."""
         await (await self._gateway_for_removal()).drain_endpoint(instance, within_s, hold=hold)
 
-    async def describe_tunnel(self) -> TunnelGateway:
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Start the real gateway, and return how other gateways reach it."""
         self.start_in_background()
-        return await (await self._wait_for_gateway()).describe_tunnel()
+        return await (await self._wait_for_gateway()).describe_tunnel(app)
 
     async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
         """Return the load of each endpoint, after waiting for a pending start."""

@@ -175,7 +175,8 @@ class GatewayMesh:
         apps = {service.app for service in await traffic.list_services(provider_id=provider_id)}
         for app in apps | {app for app, mesh in meshes.items() if mesh.tunnels.find(provider_id)}:
             if provider_id in await self._select_providers(app, states):
-                description = description or await gateway.describe_tunnel()
+                if description is None or states[provider_id].info.type == "kubernetes":  # a gateway pod per app
+                    description = await gateway.describe_tunnel(app)
                 await self._update(app, {provider_id: description})
 
     def _report(self, provider_id: str, error: IarnetError) -> None:
@@ -231,7 +232,7 @@ class GatewayMesh:
             for id in wanted & gateways.keys()
             if id not in known and not (mesh and mesh.tunnels.find(id)) and not self._is_lost(id, states)
         )
-        results = await asyncio.gather(*(gateways[id].describe_tunnel() for id in new), return_exceptions=True)
+        results = await asyncio.gather(*(gateways[id].describe_tunnel(app) for id in new), return_exceptions=True)
         for result in results:
             if isinstance(result, BaseException) and (require_all or not isinstance(result, IarnetError)):
                 raise result

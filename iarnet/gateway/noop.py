@@ -40,7 +40,7 @@ class NoopGateway:
         if self._traffic:
             await self._traffic.delete_endpoint(instance, self._provider_id)
 
-    async def describe_tunnel(self) -> TunnelGateway:
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Raise `GatewayRefused`: there is no proxy."""
         raise no_tunnels_error()
 

@@ -56,7 +56,7 @@ class PeerGateway(StoredGateway):
         self._call = call
         self._sent_version = 0
 
-    async def describe_tunnel(self) -> TunnelGateway:
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Ask the owner how its gateway is reached and recognized."""
         return await self._request(DESCRIBE_GATEWAY, None, TunnelGateway, _CHANGE_TIMEOUT_S)
 

@@ -87,7 +87,7 @@ class EnvoyGateway(StoredGateway):
         await self._ads.stop()
         await self._admin.aclose()
 
-    async def describe_tunnel(self) -> TunnelGateway:
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
         """Open the tunnel listener, and return how other gateways reach and recognize this one."""
         if self._tunnels is None:
             raise no_tunnels_error(self._provider_id)

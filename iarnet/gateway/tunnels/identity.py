@@ -42,17 +42,24 @@ def load_identity(path: Path) -> TunnelIdentity:
     """
     try:
         if not path.exists():
-            write_private_file(path, _generate_pem())
-        pem = path.read_bytes()
-        key, certificate = load_pem_private_key(pem, password=None), x509.load_pem_x509_certificate(pem)
-        if not isinstance(key, ec.EllipticCurvePrivateKey) or key.public_key() != certificate.public_key():
-            raise ValueError("the key does not match the certificate")
-    except (OSError, ValueError, TypeError) as error:
+            write_private_file(path, generate_identity_pem())
+        return parse_identity(path.read_bytes())
+    except (OSError, ValueError) as error:
         raise InvalidConfig(
             f"The gateway's tunnel key is unusable: {error}",
             where=str(path),
             hint="Check that the directory is writable, and delete the file. A new key is then created.",
         ) from error
+
+
+def parse_identity(pem: bytes) -> TunnelIdentity:
+    """Parse a key and its certificate. Raises `ValueError` if they are malformed or don't match."""
+    try:
+        key, certificate = load_pem_private_key(pem, password=None), x509.load_pem_x509_certificate(pem)
+    except TypeError as error:  # the key is encrypted
+        raise ValueError(str(error)) from error
+    if not isinstance(key, ec.EllipticCurvePrivateKey) or key.public_key() != certificate.public_key():
+        raise ValueError("the key does not match the certificate")
     return TunnelIdentity(
         _encode_key(key).decode(),
         certificate.public_bytes(Encoding.PEM).decode(),
@@ -66,7 +73,8 @@ def hash_certificate_key(der: bytes) -> str:
     return sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).hexdigest()
 
 
-def _generate_pem() -> bytes:
+def generate_identity_pem() -> bytes:
+    """Generate a key and its self-signed certificate, as `parse_identity` reads them."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "gateway")])
     builder = x509.CertificateBuilder(

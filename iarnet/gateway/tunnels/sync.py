@@ -136,28 +136,11 @@ class TunnelSync:
 
     def exclude_revoked(self, tunnels: AppTunnels | None) -> AppTunnels | None:
         """Return the tunnels without the participants whose node was revoked, for `build_xds_resources`."""
-        if tunnels is None:
-            return None
-        kept = (
-            each
-            for each in tunnels.participants
-            if each.provider_id == self._provider_id or not (each.node_id and self._host.is_revoked(each.node_id))
-        )
-        return tunnels.model_copy(update={"participants": tuple(kept)})
+        return exclude_revoked(tunnels, self._provider_id, self._host.is_revoked)
 
     async def list_reachable(self, app: str) -> set[str]:
-        """Return the providers whose gateways pass an app's health check of its tunnels.
-
-        Only gateways with an endpoint of the app are checked. Raises `GatewayUnavailable`.
-        """
-        tunnels = self._apps.get(app)
-        pattern = rf"^cluster\.{re.escape(app)}/@gateway/.*\.health_check\.healthy$"
-        passing = [line for line in (await self._admin.stats(pattern)).splitlines() if not line.endswith(": 0")]
-        return {
-            each.provider_id
-            for each in (tunnels.participants if tunnels else ())
-            if any(gateway_cluster_name(app, each.gateway.key_hash) in line for line in passing)
-        }
+        """Return the providers to which an app's tunnels work. Raises `GatewayUnavailable`."""
+        return await list_reachable_providers(self._admin, app, self._apps.get(app))
 
     def bind_error(self) -> str:
         """Return why the tunnel listener can't be opened, or "". Binding is retried until it succeeds."""
@@ -275,3 +258,29 @@ class TunnelSync:
             self._ads.put(TUNNEL_APP, resources, skip_rejected=True)
             if not resources:
                 self._host.on_close()
+
+
+def exclude_revoked(tunnels: AppTunnels | None, own_id: str, is_revoked: Callable[[str], bool]) -> AppTunnels | None:
+    """Return the tunnels without the participants whose node was revoked, except for the provider `own_id`."""
+    if tunnels is None:
+        return None
+    kept = (
+        each
+        for each in tunnels.participants
+        if each.provider_id == own_id or not (each.node_id and is_revoked(each.node_id))
+    )
+    return tunnels.model_copy(update={"participants": tuple(kept)})
+
+
+async def list_reachable_providers(admin: EnvoyAdminClient, app: str, tunnels: AppTunnels | None) -> set[str]:
+    """Return the providers whose gateways pass one Envoy's health check of an app's tunnels.
+
+    Only gateways with an endpoint of the app are checked. Raises `GatewayUnavailable`.
+    """
+    pattern = rf"^cluster\.{re.escape(app)}/@gateway/.*\.health_check\.healthy$"
+    passing = [line for line in (await admin.stats(pattern)).splitlines() if not line.endswith(": 0")]
+    return {
+        each.provider_id
+        for each in (tunnels.participants if tunnels else ())
+        if any(gateway_cluster_name(app, each.gateway.key_hash) in line for line in passing)
+    }

@@ -21,6 +21,8 @@ REVISION_LABEL = "iarnet.revision"
 REPLICA_LABEL = "iarnet.replica"
 ADDRESS_INDEX_LABEL = "iarnet.address-index"
 """On a component's Service, the index by which `InstanceSpec.gateway_hosts` refers to its cluster IP."""
+GATEWAY_LABEL = "iarnet.gateway"
+"""Marks the objects of an application's gateway pod. They belong to no instance, and only `gateway_pods` sets it."""
 
 NAME_ANNOTATION = "iarnet.name"
 """The name of the instance, or the key of the volume, that an object belongs to."""
@@ -81,6 +83,10 @@ class KubernetesNames:
         """Return the labels that select the owner's objects, or those of one application, component or instance."""
         values = {OWNER_LABEL: self.owner, APP_LABEL: app, COMPONENT_LABEL: component, NAME_LABEL: instance}
         return {key: to_label_value(value) for key, value in values.items() if value}
+
+    def gateway_selector(self, app: str) -> dict[str, str]:
+        """Return the labels that select an application's gateway pod."""
+        return self.selector(app) | {GATEWAY_LABEL: "envoy"}
 
     def labels(self, app: str = "", component: str = "") -> dict[str, str]:
         """Return the labels of an object: its selector and the recommended `app.kubernetes.io` labels.

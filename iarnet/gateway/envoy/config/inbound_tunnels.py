@@ -68,13 +68,13 @@ _CLUSTER_HEADERS = {"tcp": "x-iarnet-tcp-cluster", "udp": "x-iarnet-udp-cluster"
 _NO_STATS = stats_inclusion_metadata(["none"])
 
 
-def build_inbound_cluster(service: Service, endpoint: Endpoint) -> Any:
-    """Build the cluster through which participants reach one port of a local endpoint.
+def build_inbound_cluster(service: Service, endpoint: Endpoint, address: str) -> Any:
+    """Build the cluster through which participants reach one port of a local endpoint, at `address`.
 
     It runs the health check on behalf of the senders, and refuses their connections while the endpoint fails it.
     """
     name = _inbound_prefix(service.app, service.transport) + endpoint_key(service, endpoint)
-    return _build_cluster(name, endpoint.address, service.port, service.health)
+    return _build_cluster(name, address, service.port, service.health)
 
 
 def build_tunnel_resources(

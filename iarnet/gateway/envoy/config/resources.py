@@ -1,7 +1,7 @@
 """Translation of an app's services, endpoints and routes into Envoy xDS resources. No I/O."""
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -16,7 +16,7 @@ from iarnet.gateway.envoy.config.clusters import (
     http1_cluster_name,
 )
 from iarnet.gateway.envoy.config.inbound_tunnels import build_inbound_cluster
-from iarnet.gateway.envoy.config.listeners import build_listener, listener_addresses
+from iarnet.gateway.envoy.config.listeners import ListenerAddress, build_listener, listener_addresses
 from iarnet.gateway.envoy.config.outbound_tunnels import (
     Tunnel,
     build_connect_pool,
@@ -54,6 +54,8 @@ def build_xds_resources(
     health_log: Path | None = None,
     access_log: Path | None = None,
     tunnels: AppTunnels | None = None,
+    binds: Sequence[ListenerAddress] | None = None,
+    upstreams: Mapping[str, str] | None = None,
 ) -> XdsResources:
     """Build the xDS resources of one app on one provider. The result does not depend on the order of the inputs.
 
@@ -70,6 +72,8 @@ def build_xds_resources(
         health_log: File for health check events.
         access_log: File for failed and sampled requests.
         tunnels: The app's participants. The gateway's `TunnelSync` must have them first, because it supplies the key.
+        binds: The listeners to open instead of those at the services' addresses and host ports.
+        upstreams: The IP addresses to dial instead of the addresses of local endpoints, by instance name.
 
     Raises:
         ValueError: Two services share an address and port.
@@ -103,7 +107,11 @@ def build_xds_resources(
             **_resilience_options(service),
         )
         instances = _endpoints_of_revision(revision, endpoints_by_component[service.component])
-        remote = _add_tunnel_resources(built, service, instances, tunnels) if tunnels else ()
+        remote = _add_tunnel_resources(built, service, instances, tunnels, upstreams or {}) if tunnels else ()
+        if upstreams:
+            instances = tuple(
+                e.model_copy(update={"address": upstreams.get(e.instance, e.address)}) for e in instances
+            )
         built[ENDPOINTS_TYPE][name] = build_load_assignment(name, service.port, instances, service.ejection, remote)
         if has_domains and service.protocol in HTTP_PROTOCOLS and not _supports_http2(service):
             # Browsers use HTTP/2 over TLS, but most applications don't support it.
@@ -119,7 +127,7 @@ def build_xds_resources(
             built[ENDPOINTS_TYPE][http1_name] = build_load_assignment(
                 http1_name, service.port, instances, service.ejection, remote
             )
-    for bind in listener_addresses(services, publish_address):
+    for bind in listener_addresses(services, publish_address) if binds is None else binds:
         listener_routes = tuple(routes_by_service[bind.service.name])
         # A user-defined route declares the port to be HTTP, so other traffic must not bypass the route.
         built[LISTENER_TYPE][bind.name] = build_listener(
@@ -131,14 +139,18 @@ def build_xds_resources(
 
 
 def _add_tunnel_resources(
-    built: XdsResources, service: Service, endpoints: Sequence[Endpoint], tunnels: AppTunnels
+    built: XdsResources,
+    service: Service,
+    endpoints: Sequence[Endpoint],
+    tunnels: AppTunnels,
+    upstreams: Mapping[str, str],
 ) -> tuple[RemoteAddress, ...]:
     """Add what carries a service's traffic to and from other gateways, and locate its remote endpoints."""
     gateways = {participant.provider_id: participant.gateway for participant in tunnels.participants}
     own_key_hash, addresses = gateways[service.provider_id].key_hash, []
     for endpoint in sorted(endpoints, key=lambda e: e.instance):
         if endpoint.provider_id == service.provider_id:
-            inbound = build_inbound_cluster(service, endpoint)
+            inbound = build_inbound_cluster(service, endpoint, upstreams.get(endpoint.instance, endpoint.address))
             built[CLUSTER_TYPE][inbound.name] = inbound
             continue
         tunnel = Tunnel(service.app, tunnels.id, own_key_hash, gateways[endpoint.provider_id], service.transport)

@@ -22,11 +22,11 @@ class HealthCheckTarget(NamedTuple):
 
 
 class EnvoyAdminClient:
-    """A client for Envoy's admin API on a Unix socket. It connects on first use."""
+    """A client for Envoy's admin API on a Unix socket or another transport. It connects on first use."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, via: Path | httpx.AsyncBaseTransport) -> None:
         # The socket has no TLS, and loading the CA bundle would take 25 ms.
-        transport = httpx.AsyncHTTPTransport(uds=str(path), verify=False)
+        transport = httpx.AsyncHTTPTransport(uds=str(via), verify=False) if isinstance(via, Path) else via
         self._http = httpx.AsyncClient(transport=transport, base_url="http://envoy", timeout=_TIMEOUT_S)
 
     async def aclose(self) -> None:

@@ -27,7 +27,7 @@ REMOTE_SOCKET_DIR = "/run/iarnet"
 REMOTE_ACCESS_LOG = Path("/dev/stdout")
 """The access log goes to the container's output, which `docker logs` shows and the engine rotates."""
 
-_ENTRYPOINT = f'ulimit -n "$(ulimit -H -n)"; exec env {GLIBC_TUNABLES_ENV} envoy "$@"'
+ENVOY_ENTRYPOINT = ("sh", "-c", f'ulimit -n "$(ulimit -H -n)"; exec env {GLIBC_TUNABLES_ENV} envoy "$@"', "envoy")
 """Raises the open file limit: each listener uses one socket per thread, which soon exhausts the usual 1,024."""
 
 _REMOTE_PATHS = EnvoyPaths(Path(REMOTE_SOCKET_DIR), Path(REMOTE_SOCKET_DIR))
@@ -93,14 +93,8 @@ class RemoteEnvoy:
         self._image = image
         self._paths = paths
         self._command = [
-            *(
-                "sh",
-                "-c",
-                _ENTRYPOINT,
-                "envoy",
-                "--config-yaml",
-                json.dumps(build_envoy_bootstrap(_REMOTE_PATHS, access_log), sort_keys=True),
-            ),
+            *ENVOY_ENTRYPOINT,
+            *("--config-yaml", json.dumps(build_envoy_bootstrap(_REMOTE_PATHS, access_log), sort_keys=True)),
             *envoy_command_line_options(concurrency),
         ]
         self._server: asyncio.Server | None = None
