@@ -34,7 +34,8 @@ RULES = (
     Rule("apps", "deployments", _MANAGE),
     Rule("apps", "statefulsets", _MANAGE),
     Rule("batch", "jobs", _MANAGE),
-    Rule("", "pods", (*_READ, "delete")),
+    # Annotating a gateway pod makes the kubelet update its files.
+    Rule("", "pods", (*_READ, "patch", "delete")),
     Rule("", "pods/log", ("get",)),
     # A WebSocket upgrade is a GET request, and newer API servers check `create` as well.
     Rule("", "pods/exec", ("get", "create")),
