@@ -57,6 +57,7 @@ from iarnet.planning.publish_policy import PublishPolicy
 from iarnet.providers.base import Provider
 from iarnet.providers.docker.factory import DockerOptions, default_docker_sockets
 from iarnet.providers.registry import ProviderRegistry
+from iarnet.registries.credentials import RegistryCredentials
 from iarnet.runtime import fault_injection
 from iarnet.runtime.address_file import publish_address
 from iarnet.runtime.ssrf_guard import HostAllowlist
@@ -346,6 +347,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
             gateway=settings.gateway.enabled,
             gateway_image=get_gateway_image(settings),
             allowlist=HostAllowlist(settings.builds.allowed_hosts),
+            credentials=RegistryCredentials(secrets).find,
             region=settings.agent.region,
             local_labels=settings.docker.labels,
         ),
@@ -464,6 +466,7 @@ def create_builder(
         analysis.create_downloader(settings),
         clock=utc_now,
         allowlist=HostAllowlist(builds.allowed_hosts),
+        credentials=RegistryCredentials(secrets).find,
         frontends=builds.frontends,
         network=builds.network,
         args=builds.args,

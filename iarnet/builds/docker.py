@@ -35,10 +35,12 @@ from iarnet.builds.image_architectures import ImageArchitectures
 from iarnet.builds.image_resolution import ImageResolver
 from iarnet.builds.image_tags import downloads_image_name, hash_build_inputs, image_name
 from iarnet.docker_engine.client import connect_docker_engine
-from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX
+from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, describe_engine_image
+from iarnet.docker_engine.registries import CredentialLookup, find_no_credential, push_image
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderError, ProviderUnavailable
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
+from iarnet.models.registry import ImageDescription
 from iarnet.observability.tracing import trace_methods
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.sources.base import Downloader, RemoteSource, SourceStore, SourceTree
@@ -68,6 +70,7 @@ class DockerBuilder:
         downloader: Fetches the remote sources of `ADD` instructions.
         clock: Provides the modification time of the files in the context.
         allowlist: The private registries from which images may be pulled.
+        credentials: Finds the stored credentials for base images and pushes.
         frontends: Allowed Dockerfile frontends besides Docker's own.
         network: Network mode of the build steps.
         args: Build arguments, passed to the Dockerfiles that declare them.
@@ -89,6 +92,7 @@ class DockerBuilder:
         *,
         clock: Callable[[], datetime],
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
+        credentials: CredentialLookup = find_no_credential,
         frontends: Collection[str] = (),
         network: str = "",
         args: Mapping[str, str] | None = None,
@@ -101,7 +105,8 @@ class DockerBuilder:
         redact: Callable[[str], str] = str,
     ) -> None:
         self._url, self._sources, self._clock = url, sources, clock
-        self._architectures = ImageArchitectures(url, allowlist, clock)
+        self._architectures = ImageArchitectures(url, allowlist, credentials, clock)
+        self._credentials = credentials
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
         self._ca_bundle, self._proxy, self._timeout_s, self._redact = ca_bundle, proxy, timeout_s, redact
@@ -156,6 +161,16 @@ class DockerBuilder:
     async def get_image_id(self, image: str) -> str:
         """Return the image's ID on the build engine, or "" if it is missing."""
         return str((await self._inspect(image) or {}).get("Id", ""))
+
+    async def describe_image(self, image: str, architecture: str) -> ImageDescription | None:
+        """Describe an image, or return None if the engine has none by this name. There is only one engine."""
+        return describe_engine_image(image, await self._inspect(image))
+
+    async def push_image(self, image: str, architecture: str, target: str) -> None:
+        """Push an image under the name `target`. See `ImagePublisher`."""
+        credential = await self._credentials(target)
+        async with self._locks.setdefault(target, asyncio.Lock()), connect_docker_engine(self._url) as engine:
+            await push_image(engine, image, target, credential)
 
     async def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing or corrupt."""
@@ -220,7 +235,9 @@ class DockerBuilder:
         async with connect_docker_engine(self._url) as engine:
             version = await engine.query(lambda c: c.version())
             platform = f"{version['Os']}/{version['Arch']}"
-            images = ImageResolver(engine, request, platform=platform, allowlist=self._allowlist, log=log)
+            images = ImageResolver(
+                engine, request, platform=platform, allowlist=self._allowlist, credentials=self._credentials, log=log
+            )
             dockerfile, ignore = await self._prepare_dockerfile(request, images, platform)
         with tempfile.TemporaryFile() as context:
             await self._write_context(request, dockerfile, ignore, context)

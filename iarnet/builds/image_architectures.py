@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 
 from iarnet.docker_engine.client import DockerEngineClient, connect_docker_engine
-from iarnet.docker_engine.registries import require_allowed_registry
+from iarnet.docker_engine.registries import CredentialLookup, inspect_distribution, require_allowed_registry
 from iarnet.errors import IarnetError
 from iarnet.models.image import is_image_name
 from iarnet.runtime.ssrf_guard import HostAllowlist
@@ -20,9 +20,12 @@ _FAILURE_TTL = timedelta(seconds=30)
 class ImageArchitectures:
     """Looks up architectures through the engine at `url`, and caches the answers of registries."""
 
-    def __init__(self, url: str, allowlist: HostAllowlist, clock: Callable[[], datetime]) -> None:
+    def __init__(
+        self, url: str, allowlist: HostAllowlist, credentials: CredentialLookup, clock: Callable[[], datetime]
+    ) -> None:
         self._url = url
         self._allowlist = allowlist
+        self._credentials = credentials
         self._clock = clock
         self._answers: dict[str, tuple[datetime, set[str]]] = {}
 
@@ -49,7 +52,7 @@ class ImageArchitectures:
         expiry, found = now + _FAILURE_TTL, set[str]()
         try:
             await require_allowed_registry(image, self._allowlist)
-            manifest = await engine.query(lambda c: c.inspect_distribution(image))  # type: ignore[no-untyped-call]
+            manifest = await inspect_distribution(engine, image, await self._credentials(image))
             found = {each["architecture"] for each in manifest.get("Platforms") or () if each["os"] == "linux"}
             expiry = now + _ANSWER_TTL
         finally:

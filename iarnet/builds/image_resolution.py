@@ -10,7 +10,12 @@ from iarnet.builds.dockerfile_compat import AdaptedDockerfile, ImageUse, Resolve
 from iarnet.builds.errors import base_image_error, dockerfile_location
 from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.image_ownership import find_image_access_problem
-from iarnet.docker_engine.registries import pull_image, require_allowed_registry
+from iarnet.docker_engine.registries import (
+    CredentialLookup,
+    inspect_distribution,
+    pull_image,
+    require_allowed_registry,
+)
 from iarnet.errors import (
     BuildFailed,
     ImageUnavailable,
@@ -46,10 +51,11 @@ class ImageResolver:
         *,
         platform: str,
         allowlist: HostAllowlist,
+        credentials: CredentialLookup,
         log: BuildLog,
     ) -> None:
         self._engine, self._request, self._platform = engine, request, platform
-        self._allowlist, self._log = allowlist, log
+        self._allowlist, self._credentials, self._log = allowlist, credentials, log
         self._resolved: dict[ImageUse, ResolvedImage] = {}
         self.unavailable: dict[str, tuple[str, str]] = {}
         """Maps each placeholder to the name of the image and the reason why it could not be pulled."""
@@ -102,7 +108,7 @@ class ImageResolver:
             return use.name, image
         # By digest, because pulling the tag would replace the image that other applications run.
         await self._require_allowed_registry(use.name)
-        found = await self._engine.query(lambda c: c.inspect_distribution(use.name))  # type: ignore[no-untyped-call]
+        found = await inspect_distribution(self._engine, use.name, await self._credentials(use.name))
         manifest = found["Descriptor"]
         reference = f"{parse_repository_tag(use.name.partition('@')[0])[0]}@{manifest['digest']}"
         is_single = manifest["mediaType"] in _SINGLE_PLATFORM_TYPES
@@ -114,7 +120,7 @@ class ImageResolver:
     async def _pull(self, reference: str, platform: str) -> dict[str, Any] | None:
         await self._require_allowed_registry(reference)
         self._log.add_message({"status": f"Pulling {reference}"})
-        await pull_image(self._engine, reference, platform)
+        await pull_image(self._engine, reference, platform, credential=await self._credentials(reference))
         return await self._inspect(reference)
 
     async def _require_allowed_registry(self, reference: str) -> None:

@@ -6,6 +6,7 @@ from iarnet.builds.docker import DockerBuilder
 from iarnet.builds.unavailable_builder import UnavailableImageBuilder
 from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
+from iarnet.models.registry import ImageDescription
 from iarnet.sources.base import SourceTree
 
 
@@ -47,6 +48,16 @@ class LazyImageBuilder:
     async def get_image_id(self, image: str) -> str:
         """Return the image's ID, or "" if there is no engine or it lacks the image."""
         return await self._builder.get_image_id(image) if isinstance(self._builder, DockerBuilder) else ""
+
+    async def describe_image(self, image: str, architecture: str) -> ImageDescription | None:
+        """Describe an image, or return None if there is no engine or it lacks the image."""
+        builder = self._builder
+        return await builder.describe_image(image, architecture) if isinstance(builder, DockerBuilder) else None
+
+    async def push_image(self, image: str, architecture: str, target: str) -> None:
+        """Push an image that `describe_image` has found."""
+        assert isinstance(self._builder, DockerBuilder)
+        await self._builder.push_image(image, architecture, target)
 
     def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image from the engine as a `docker save` archive."""

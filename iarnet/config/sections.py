@@ -9,6 +9,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.models.base import Value
 from iarnet.models.quantity import Millis, SizeBytes
+from iarnet.models.registry import validate_registry_prefix
 from iarnet.models.resources import GIB, MIB, ProviderLimits, Resources
 
 _ADDRESS_FORMAT_ERROR = "must look like :8083, 127.0.0.1:8083 or [::1]:8083"
@@ -389,6 +390,15 @@ class BuildSettings(Value):
     )
     allowed_hosts: tuple[Annotated[str, AfterValidator(_validate_host)], ...] = Field(
         default=(), description="private hosts (`host` or `host:port`) allowed in `ADD` URLs and as image registries"
+    )
+    registry: Annotated[str, AfterValidator(validate_registry_prefix)] = Field(
+        default="", description="registry and path through which images reach clusters, such as `ghcr.io/acme`"
+    )
+    insecure_registries: tuple[Annotated[str, AfterValidator(_validate_host)], ...] = Field(
+        default=(), description="registries (`host` or `host:port`) that the node may reach without TLS"
+    )
+    registry_ca_bundle: FilePath | None = Field(
+        default=None, description="additional CA certificates that the node trusts for registries (PEM)"
     )
     frontends: tuple[str, ...] = Field(
         default=(), description="images allowed in `# syntax=` besides `docker/dockerfile`; they are fully trusted"

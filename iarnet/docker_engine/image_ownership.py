@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+from iarnet.models.registry import ImageDescription, list_volume_paths, parse_image_reference
+
 APP_LABEL = "iarnet.app"
 
 BORROWED_IMAGE_PREFIX = "borrowed.iarnet.invalid/"
@@ -16,6 +18,28 @@ def find_image_access_problem(app: str, reference: str, image: Mapping[str, Any]
     """
     if image is None:
         return ""
+    if problem := _find_reference_problem(reference, image):
+        return problem
+    owner = ((image.get("Config") or {}).get("Labels") or {}).get(APP_LABEL, app)
+    return "" if owner == app else f"{reference} was built for another application and is private to it."
+
+
+def describe_engine_image(reference: str, image: Mapping[str, Any] | None) -> ImageDescription | None:
+    """Describe the `docker inspect` data of an image; None if it is missing, a member's, or was found by its ID."""
+    if image is None or _find_reference_problem(reference, image):
+        return None
+    config = image.get("Config") or {}
+    origins = {parse_image_reference(each).name for each in image.get("RepoDigests") or ()}
+    return ImageDescription(
+        id=image["Id"],
+        architecture=image["Architecture"],
+        volume_paths=list_volume_paths(config),
+        labels=config.get("Labels") or {},
+        is_pulled=parse_image_reference(reference).name in origins,
+    )
+
+
+def _find_reference_problem(reference: str, image: Mapping[str, Any]) -> str:
     # An engine also resolves ID prefixes, which are short enough to guess.
     is_id_prefix = image["Id"].removeprefix("sha256:").startswith(reference.removeprefix("sha256:"))
     if is_id_prefix and f"{reference}:latest" not in (image.get("RepoTags") or ()):
@@ -23,5 +47,4 @@ def find_image_access_problem(app: str, reference: str, image: Mapping[str, Any]
     tags = image.get("RepoTags") or ()
     if tags and all(tag.startswith(BORROWED_IMAGE_PREFIX) for tag in tags):
         return f"{reference} belongs to another node."
-    owner = ((image.get("Config") or {}).get("Labels") or {}).get(APP_LABEL, app)
-    return "" if owner == app else f"{reference} was built for another application and is private to it."
+    return ""

@@ -23,6 +23,7 @@ from iarnet.models.instance import (
 )
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
 from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.registry import ImageDescription
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
@@ -61,6 +62,24 @@ class ImageCatalog(Protocol):
 
     async def has_image_for(self, image: str, architecture: str) -> bool:
         """Return whether the source has the image, unless it pulled it for another architecture."""
+        ...
+
+
+@runtime_checkable
+class ImagePublisher(Protocol):
+    """An image source that pushes its images to registries. `architecture` selects among several engines."""
+
+    async def describe_image(self, image: str, architecture: str) -> ImageDescription | None:
+        """Describe an image, or return None if the source lacks it."""
+        ...
+
+    async def push_image(self, image: str, architecture: str, target: str) -> None:
+        """Push an image under the name `target`, with the stored credential of that registry.
+
+        Raises:
+            ImageUnavailable: The registry refused the push.
+            ProviderError: The registry is unreachable. The error is retryable.
+        """
         ...
 
 

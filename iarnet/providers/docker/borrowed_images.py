@@ -13,10 +13,11 @@ from urllib.parse import urlsplit
 from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, find_image_access_problem
 from iarnet.docker_engine.raw_requests import send_engine_request
-from iarnet.docker_engine.registries import parse_registry, require_allowed_registry
+from iarnet.docker_engine.registries import require_allowed_registry
 from iarnet.errors import Conflict, IarnetError, ImageUnavailable, InsufficientCapacity, ProviderUnavailable
 from iarnet.models.image import is_image_name, is_locally_built
 from iarnet.models.quantity import format_size
+from iarnet.models.registry import parse_registry
 from iarnet.models.sharing import ImagePolicy
 from iarnet.providers.base import ImageSource, LayerSource
 from iarnet.providers.docker.container_spec import OWNER_LABEL

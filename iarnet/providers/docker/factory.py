@@ -6,6 +6,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from iarnet.docker_engine.connection import DockerEngineConnection, TlsFiles
+from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.docker_engine.ssh import SshLogin, SshTunnel
 from iarnet.errors import InvalidInput
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
@@ -36,6 +37,8 @@ class DockerOptions:
     """Base image of the gateway containers on remote engines; None disables them."""
     allowlist: HostAllowlist = NO_PRIVATE_HOSTS
     """The private registries from which applications' images may be pulled."""
+    credentials: CredentialLookup = find_no_credential
+    """Finds the stored credentials of registries."""
     region: str = ""
     """The node's region, which placement constraints can require."""
     local_labels: Mapping[str, str] = field(default_factory=dict)
@@ -106,6 +109,7 @@ class DockerProviderFactory:
             gateway=self._options.gateway and info.id == self._options.local_id,
             gateway_image=gateway_image,
             allowlist=self._options.allowlist,
+            credentials=self._options.credentials,
             route_image=self._options.gateway_image.image if self._options.gateway_image else DEFAULT_BASE_IMAGE,
         )
 

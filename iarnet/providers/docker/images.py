@@ -5,8 +5,15 @@ import re
 from weakref import WeakValueDictionary
 
 from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.registries import pull_image, require_allowed_registry
+from iarnet.docker_engine.registries import (
+    CredentialLookup,
+    find_no_credential,
+    is_access_denied,
+    pull_image,
+    require_allowed_registry,
+)
 from iarnet.errors import ImageUnavailable, NotFound, ProviderError, ProviderUnavailable
+from iarnet.models.registry import parse_registry
 from iarnet.providers.base import ImageSource
 from iarnet.providers.capabilities import can_supply_image
 from iarnet.providers.docker.image_transfer import transfer_image
@@ -16,12 +23,11 @@ PULL_TIMEOUT_S = 120.0
 
 
 _HINTS = (
-    ("pull access denied", "Check the image name. A private image requires `docker login` on the engine's host."),
     ("manifest unknown", "Check the image tag."),
     ("not found", "Check the image name and tag."),
     ("no such host", "The engine's host can't reach the registry. Build or load the image on that host."),
     ("dial tcp", "The engine's host can't reach the registry. Build or load the image on that host."),
-    ("toomanyrequests", "The registry's rate limit was reached. Wait, or run `docker login` on the engine's host."),
+    ("toomanyrequests", "The registry's rate limit was reached. Wait, or run `iarnet registries login`."),
     ("no space left", "Free disk space on the engine's host."),
 )
 # How the engine reports a connection to the registry that broke. A registry that it never reached is not retried.
@@ -33,7 +39,14 @@ _CONNECTION_LOST = re.compile(
 class ImageFetcher:
     """Fetches images for an engine. Concurrent requests for the same image share one fetch."""
 
-    def __init__(self, engine: DockerEngineClient, *, pull_timeout_s: float = PULL_TIMEOUT_S) -> None:
+    def __init__(
+        self,
+        engine: DockerEngineClient,
+        *,
+        credentials: CredentialLookup = find_no_credential,
+        pull_timeout_s: float = PULL_TIMEOUT_S,
+    ) -> None:
+        self._credentials = credentials
         self._engine = engine
         self._pull_timeout_s = pull_timeout_s
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -77,10 +90,11 @@ class ImageFetcher:
             )
 
     async def pull(self, image: str, *, anonymous: bool = False) -> None:
-        """Pull an image, with the credentials of `docker login` unless `anonymous`. Raises like `ensure`."""
+        """Pull an image, with a stored credential or `docker login` unless `anonymous`. Raises like `ensure`."""
+        credential = None if anonymous else await self._credentials(image)
         try:
             async with asyncio.timeout(self._pull_timeout_s):
-                await pull_image(self._engine, image, anonymous=anonymous)
+                await pull_image(self._engine, image, credential=credential, anonymous=anonymous)
         except TimeoutError:
             raise self._pull_error(image, f"timed out after {self._pull_timeout_s:.0f} s") from None
         except ProviderUnavailable:
@@ -106,6 +120,9 @@ class ImageFetcher:
             (h for fragment, h in _HINTS if fragment in text),
             "Check that `docker pull` works for this image on the engine's host.",
         )
+        if is_access_denied(reason):
+            login = f"iarnet registries login {parse_registry(image)} --username NAME"
+            hint = f"Check the image name. A private image requires a credential: `{login}`."
         return ImageUnavailable(
             f"Pulling image {image} failed: {reason}", where=self._engine.connection.url, hint=hint
         )

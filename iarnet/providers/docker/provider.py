@@ -11,6 +11,7 @@ from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.docker_engine.connection import DockerEngineConnection
 from iarnet.docker_engine.errors import is_container_start_failure, parse_conflicting_port
 from iarnet.docker_engine.image_ownership import find_image_access_problem
+from iarnet.docker_engine.registries import CredentialLookup, find_no_credential
 from iarnet.errors import (
     Conflict,
     IarnetError,
@@ -96,6 +97,7 @@ class DockerProvider:
         gateway: Whether a gateway runs on this machine.
         gateway_image: Base image of a gateway container on the engine; None disables it.
         allowlist: The private registries from which applications' images may be pulled.
+        credentials: Finds the stored credentials of registries. A borrower's partition has none.
         route_image: Image with Perl that adds service addresses where this process can't.
         image_policy: Set if `owner` is a borrower, whose images are kept apart (see `BorrowedImages`).
         clock: Returns the Unix time in seconds.
@@ -114,6 +116,7 @@ class DockerProvider:
         gateway: bool = False,
         gateway_image: GatewayImage | None = None,
         allowlist: HostAllowlist = NO_PRIVATE_HOSTS,
+        credentials: CredentialLookup = find_no_credential,
         route_image: str = DEFAULT_BASE_IMAGE,
         image_policy: ImagePolicy | None = None,
         clock: Callable[[], float] = time.time,
@@ -139,7 +142,7 @@ class DockerProvider:
         self._files = ContainerFileCopier(self._engine, secrets)
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
-        self._images = ImageFetcher(self._slow_engine)
+        self._images = ImageFetcher(self._slow_engine, credentials=credentials)
         self._borrowed_images = (
             BorrowedImages(self._slow_engine, owner, image_policy, allowlist) if image_policy else None
         )

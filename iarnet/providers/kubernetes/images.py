@@ -1,0 +1,247 @@
+"""How images reach a cluster: the node's own through an OCI registry, all others from where their names point."""
+
+import asyncio
+import hashlib
+import re
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from weakref import WeakValueDictionary
+
+from iarnet.docker_engine.image_ownership import APP_LABEL
+from iarnet.docker_engine.registries import require_allowed_registry
+from iarnet.errors import IarnetError, ImageUnavailable, PrerequisiteMissing, ProviderError, ProviderRefused
+from iarnet.models.image import can_execute, is_image_name, is_locally_built
+from iarnet.models.registry import ImageDescription, parse_image_reference
+from iarnet.providers.base import ImagePublisher, ImageSource
+from iarnet.registries.client import RegistryClient
+from iarnet.registries.credentials import format_docker_config
+
+_BUILT_PREFIX = "iarnet-"
+# An application's name has no dot, so this is never the repository of its builds.
+_PREBUILT_REPOSITORY = "iarnet.prebuilt"
+_MAX_REMEMBERED = 1024
+_ANSWER_TTL_S, _FAILURE_TTL_S = 600.0, 30.0
+
+
+@dataclass(frozen=True)
+class PodImage:
+    """What a pod template needs to run an image.
+
+    Attributes:
+        reference: The container's `image`; by digest if this node has pushed it.
+        volume_paths: The image's `VOLUME` paths, or None if neither an engine nor a registry told them.
+        architecture: The `kubernetes.io/arch` that the pod must select, or "" if the image may have several.
+        docker_config: The `.dockerconfigjson` of the pull secret, or "" if no credential is stored for the registry.
+    """
+
+    reference: str
+    volume_paths: tuple[str, ...] | None = None
+    architecture: str = ""
+    docker_config: str = field(default="", repr=False)
+
+
+@dataclass(frozen=True)
+class _Location:
+    reference: str
+    description: ImageDescription | None
+    is_pushed: bool = False
+
+
+class ClusterImages:
+    """The images of one cluster. Every `architecture` argument is the cluster's, such as `amd64`.
+
+    Args:
+        provider_id: Names the cluster in errors.
+        registries: Reads registries, and has their credentials.
+        registry: `HOST[:PORT][/PATH]` under which images are pushed, or "" if none is configured.
+        clock: Returns monotonic seconds.
+    """
+
+    def __init__(
+        self, provider_id: str, registries: RegistryClient, registry: str, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._provider_id = provider_id
+        self._registries = registries
+        self._registry = registry
+        self._clock = clock
+        self._locations: dict[tuple[str, str], _Location] = {}
+        self._answers: dict[tuple[str, str], tuple[float, ImageDescription | None]] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def ensure(self, image: str, source: ImageSource | None, architecture: str) -> None:
+        """Make an image pullable: push it from `source` if only that has it. Implements `ImageStore.ensure_image`.
+
+        Raises:
+            PrerequisiteMissing: The image must be pushed, and no registry is configured.
+            ImageUnavailable: A built image is neither in the registry nor in `source`, or the push was refused.
+            InvalidUrl: The image is in a private registry that is not allowed.
+            ProviderError: The registry is unreachable. The error is retryable.
+        """
+        await self._ensure(image, source, architecture)
+
+    async def resolve(self, app: str, image: str, architecture: str) -> PodImage:
+        """Return how the pods of an application pull an image. After `ensure`, this sends no request.
+
+        Raises:
+            ProviderRefused: The image was built for another application.
+            IarnetError: As `ensure` without a source.
+        """
+        location = self._locations.get((image, architecture)) or await self._ensure(image, None, architecture)
+        self._require_access(app, image, location.description)
+        credential = await self._registries.credentials.find(location.reference)
+        return PodImage(
+            location.reference,
+            location.description.volume_paths if location.description else None,
+            architecture if location.is_pushed else "",
+            format_docker_config(credential) if credential else "",
+        )
+
+    async def list_volume_paths(self, image: str, architecture: str) -> list[str] | None:
+        """Return an image's `VOLUME` paths, or None if unknown. Implements `ImageStore.list_image_volume_paths`."""
+        location = self._locations.get((image, architecture))
+        with suppress(IarnetError):
+            location = location or await self._ensure(image, None, architecture)
+        return list(location.description.volume_paths) if location and location.description else None
+
+    async def is_pushed(self, image: str, architecture: str) -> bool:
+        """Return whether the registry has a built image now, so that it needs no builder. Raises as `ensure`."""
+        return await self._find_pushed(self._name_target(image, architecture), architecture) is not None
+
+    async def check(self, app: str, image: str, source: ImageSource | None, architecture: str) -> None:
+        """Check that an application's prebuilt image can reach the cluster, without pushing. Raises as `resolve`."""
+        local = await self._describe_local(image, source, architecture)
+        self._require_access(app, image, local)
+        if local and not local.is_pulled:
+            self._require_architecture(image, local, architecture)
+            await self._find_pushed(self._name_target(image, architecture), architecture)
+        elif local or not await self._find_copy(image, architecture):
+            await self._require_allowed_registry(image)
+
+    async def _ensure(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
+        async with self._locks.setdefault(image, asyncio.Lock()):
+            location = await self._locate(image, source, architecture)
+        self._locations.pop((image, architecture), None)
+        self._locations[image, architecture] = location
+        if len(self._locations) > _MAX_REMEMBERED:
+            del self._locations[next(iter(self._locations))]
+        return location
+
+    async def _locate(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
+        if is_locally_built(image):
+            # A second build of the same inputs has another digest. The first one stays, so that replicas are alike.
+            pushed = await self._find_pushed(self._name_target(image, architecture), architecture)
+            return pushed or await self._push(image, source, architecture)
+        local = await self._describe_local(image, source, architecture)
+        if local and not local.is_pulled:
+            pushed = await self._find_pushed(self._name_target(image, architecture), architecture)
+            # With the containerd image store, an image's ID is the digest of its manifest.
+            if pushed and pushed.description and local.id in (pushed.description.id, pushed.description.digest):
+                return pushed
+            return await self._push(image, source, architecture)
+        if local is None and (copy := await self._find_copy(image, architecture)):
+            return copy
+        await self._require_allowed_registry(image)
+        return _Location(image, local or await self._ask_origin(image, architecture))
+
+    async def _describe_local(
+        self, image: str, source: ImageSource | None, architecture: str
+    ) -> ImageDescription | None:
+        if not is_image_name(image):
+            raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
+        return await source.describe_image(image, architecture) if isinstance(source, ImagePublisher) else None
+
+    async def _find_copy(self, image: str, architecture: str) -> _Location | None:
+        """Find a prebuilt image that was pushed from an engine which is gone, or no longer has it."""
+        if not self._registry or "@" in image:
+            return None
+        return await self._find_pushed(self._name_target(image, architecture), architecture)
+
+    async def _find_pushed(self, target: str, architecture: str) -> _Location | None:
+        found = await self._registries.describe_image(target, architecture, trusted=True)
+        return _Location(f"{target.rpartition(':')[0]}@{found.digest}", found, is_pushed=True) if found else None
+
+    async def _push(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
+        target = self._name_target(image, architecture)
+        local = await self._describe_local(image, source, architecture)
+        if local is None or not isinstance(source, ImagePublisher):
+            raise ImageUnavailable(
+                f"Image {image} is neither in {self._registry} nor on a build engine.",
+                where=image,
+                hint="Deploy the application again to build it.",
+            )
+        self._require_architecture(image, local, architecture)
+        await source.push_image(image, architecture, target)
+        if pushed := await self._find_pushed(target, architecture):
+            return pushed
+        raise ProviderError(
+            f"Image {target} was pushed, but this node does not find it in the registry.",
+            where=self._registry,
+            hint="Check that the registry's name refers to the same host on this node and on the build engine, and "
+            "that the stored credential may read from it.",
+        )
+
+    async def _ask_origin(self, image: str, architecture: str) -> ImageDescription | None:
+        """Describe an image that the cluster pulls by itself, with access that this node may lack."""
+        now = self._clock()
+        self._answers = {key: answer for key, answer in self._answers.items() if answer[0] > now}
+        if (image, architecture) not in self._answers:
+            found = None
+            with suppress(IarnetError):
+                trusted = self._is_in_own_registry(image)
+                found = await self._registries.describe_image(image, architecture, trusted=trusted)
+            self._answers[image, architecture] = (now + (_ANSWER_TTL_S if found else _FAILURE_TTL_S), found)
+        return self._answers[image, architecture][1]
+
+    def _name_target(self, image: str, architecture: str) -> str:
+        """Return the tag under which an image is pushed. Not every registry allows nested repositories."""
+        if not self._registry:
+            origin = "is built from source" if is_locally_built(image) else "exists only on a Docker engine"
+            raise PrerequisiteMissing(
+                f"Image {image} {origin}, and cluster {self._provider_id} has no registry from which to pull it.",
+                where="builds.registry",
+                hint="Set builds.registry to a registry that the cluster can pull from, such as ghcr.io/acme, or "
+                "register the cluster with `--config-value registry=HOST/PATH`.",
+            )
+        reference = parse_image_reference(image)
+        name = reference.repository.rpartition("/")[2]
+        if is_locally_built(image):
+            return f"{self._registry}/{_BUILT_PREFIX}{name}:{reference.version}-{architecture}"
+        label = re.sub(r"[^A-Za-z0-9.-]", "-", f"{name}-{reference.version}")[:80]
+        digest = hashlib.sha256(f"{reference.name}:{reference.version}".encode()).hexdigest()[:24]
+        return f"{self._registry}/{_PREBUILT_REPOSITORY}:{label}-{digest}-{architecture}"
+
+    async def _require_allowed_registry(self, image: str) -> None:
+        if not self._is_in_own_registry(image):
+            await require_allowed_registry(image, self._registries.allowlist)
+
+    def _is_in_own_registry(self, image: str) -> bool:
+        return bool(self._registry) and parse_image_reference(image).name.startswith(self._get_prefix())
+
+    def _get_prefix(self) -> str:
+        return parse_image_reference(f"{self._registry}/x").name.removesuffix("x")
+
+    def _require_access(self, app: str, image: str, description: ImageDescription | None) -> None:
+        """Refuse the builds of other applications, by name too, because the registry may not have answered."""
+        owners = {description.labels.get(APP_LABEL, app)} if description else set()
+        name = parse_image_reference(image).name
+        if is_locally_built(image):
+            owners.add(name.rpartition("/")[2])
+        elif description is None and self._registry and name.startswith(self._get_prefix() + _BUILT_PREFIX):
+            owners.add(name.removeprefix(self._get_prefix() + _BUILT_PREFIX))
+        if owners - {app}:
+            raise ProviderRefused(
+                f"{image} was built for another application and is private to it.",
+                where=image,
+                hint="Use the name of an image from a registry, or build the component from source.",
+            )
+
+    def _require_architecture(self, image: str, local: ImageDescription, architecture: str) -> None:
+        if not can_execute(architecture, local.architecture):
+            raise ImageUnavailable(
+                f"Image {image} is built for {local.architecture}, but {self._provider_id} is {architecture}.",
+                where=image,
+                hint=f"Use an image for {architecture}, or add an {architecture} Docker engine to build it: "
+                "`iarnet providers add`.",
+            )
