@@ -118,7 +118,9 @@ class ChangeSaga:
         return deployment
 
     async def _apply(self, deployment: Deployment) -> None:
-        if self._kind == "deploy" and self._request.revision is None:
+        # A migration moves the running revision, and must work on an adopter that cannot reach the source.
+        is_migration = self._request.cause == "migrate" and not (self._request.fetch or self._request.git)
+        if self._kind == "deploy" and self._request.revision is None and not is_migration:
             self._commit = await self._import_and_analyze(deployment)
             self.tracker.set_commit(self._commit)
         while (failure := await self._plan_and_execute(deployment)) is not None:
