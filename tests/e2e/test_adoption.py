@@ -1,5 +1,6 @@
 """Taking over from a lost controller, on three hosts with their own engines, one of them behind NAT."""
 
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -114,7 +115,9 @@ def test_adoption_restores_healing_and_the_old_controller_yields(nodes: Nodes, t
 def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Nodes, tmp_path: Path) -> None:
     old, adopter, app = nodes.node1, nodes.node2, "rivals"
     only = worker("only", placement="{provider: node3}", singleton="true", **STOP_AT_ONCE)
-    source = application(tmp_path / app, only, server(placement="{provider: local-docker}", **STOP_AT_ONCE))
+    built = (only[0], only[1].replace(f"image: {IMAGE}", "build: ."))
+    web = server(placement="{provider: local-docker}", **STOP_AT_ONCE)
+    source = application(tmp_path / app, built, web, Dockerfile=f"FROM {IMAGE}\nCOPY iarnet.yaml /\n")
     old.ok("deploy", source.url, "--name", app)
     old.ok("deploy", app, "--set=only.placement.provider=any", "--set=web.placement.provider=any")
     singleton = list_ids(app, nodes.node3)
@@ -126,6 +129,7 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
     until(lambda: list_adoptable(adopter) == {app: True}, "the controller is declared dead", 90)
     wait_for_status(old, app, "degraded")
     old.ok("deploy", app, "--set=web.env.SIDE=old")
+    shutil.rmtree(tmp_path / app)
     adopter.cli("adopt", app)
     adopter.kill()
     start_nodes(adopter)
@@ -140,7 +144,39 @@ def test_controller_that_was_cut_off_yields_after_changes_of_its_own(nodes: Node
     wait_for_status(adopter, app, "running")
     assert sorted(name for names in nodes.list_running(app) for name in names) == ["only", "web"]
     assert singleton[0] in list_ids(app, nodes.node3)
+
+    # The adopter has neither the image nor its source.
+    nodes.node3.engine.docker("rm", "--force", *singleton)
+    until(lambda: "only" in list_components(nodes.node3, app), "the singleton is recreated", 60)
+    wait_for_status(adopter, app, "running")
     delete(nodes, app, adopter)
+
+
+def test_control_moves_back_to_the_origin_without_recreating_instances(nodes: Nodes, tmp_path: Path) -> None:
+    origin, other, app = nodes.node1, nodes.node2, "handover"
+    source = application(
+        tmp_path / app,
+        server("web", placement="{provider: node3}", **STOP_AT_ONCE),
+        server("store", placement="{provider: local-docker}", volumes='["data:/data"]', **STOP_AT_ONCE),
+    )
+    origin.ok("deploy", source.url, "--name", app)
+    until(lambda: list_adoptable(other) == {app: False}, "the owner has the record")
+    containers = list_ids(app, *nodes)
+
+    for old, new in ((origin, other), (other, origin)):
+        old.down()
+        until(lambda new=new: list_adoptable(new) == {app: True}, f"{old.name} has left")
+        new.ok("adopt", app)
+        start_nodes(old)
+        until(lambda old=old, new=new: f"adopted by node {new.name}" in old.cli("status", app).err, "it yields")
+        until(lambda new=new: call(new, app, "web", "store") == "ok\n", "web reaches store")
+        wait_for_status(new, app, "running")
+
+    origin.engine.docker("kill", *list_ids(app, origin))
+    until(lambda: list_ids(app, *nodes) == containers, "store is restarted in place")
+    delete(nodes, app, origin)
+    origin.ok("deploy", source.url, "--name", app)
+    delete(nodes, app, origin)
 
 
 def list_revisions(node: ClusterNode) -> dict[str, int]:

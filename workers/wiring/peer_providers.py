@@ -158,7 +158,9 @@ class PeerProviderSupervisor:
                 )
                 states += self._describe_adopted([*states, *own_states], peers, known)
                 await self._attach_recorded(stored.values())
-            await self._update_attachments(peers, {state.info.id: state.info for state in states})
+            # An adoption has counted these as lost, so their return must be reported as a change.
+            lost = {id for id, s in stored.items() if s.info.adopted_origin_id and s.status == "unreachable"}
+            await self._update_attachments(peers, {state.info.id: state.info for state in states}, lost)
             await self._save_states(states, stored)
 
     async def attach_adopted(self, origin_id: str, node_id: str = "", provider_ids: Collection[str] = ()) -> None:
@@ -196,7 +198,9 @@ class PeerProviderSupervisor:
         """Return whether this node stored a peer's provider, possibly before it was renamed."""
         return bool(info.node_id) and (info.home == self._node or not self._shares_store)
 
-    async def _update_attachments(self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo]) -> None:
+    async def _update_attachments(
+        self, peers: Sequence[Peer], advertised: Mapping[str, ProviderInfo], lost: Collection[str]
+    ) -> None:
         assert self._is_trusted is not None
         members = {peer.info.id: peer for peer in peers}
         self._alive = {id for id, peer in members.items() if peer.status == "alive"}
@@ -214,15 +218,15 @@ class PeerProviderSupervisor:
             )
             is_yielded = provider.info.adopted_origin_id not in ("", *self.list_adopted_origins())
             attachment.is_forgotten = is_yielded or peer is None or peer.status == "revoked"
-            await self._apply_status(provider, peer)
+            await self._apply_status(provider, peer, is_lost=id in lost)
 
-    async def _apply_status(self, provider: "PeerProvider", peer: Peer | None) -> None:
+    async def _apply_status(self, provider: "PeerProvider", peer: Peer | None, *, is_lost: bool) -> None:
         if peer and peer.status in LIVE_STATUSES:
             if peer.status == "alive":
                 provider.connection.set_problem("")
             return
         problem = f"Node {peer.info.name} is {peer.status}." if peer else _FORGOTTEN
-        if peer and peer.status == "left":
+        if peer and peer.status == "left" and not is_lost:
             # A node that stops on purpose may be restarting, so the monitor's grace period applies.
             provider.connection.set_problem(f"Node {peer.info.name} has stopped.")
             return
