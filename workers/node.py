@@ -54,7 +54,7 @@ from iarnet.network.calls import NodePeerCalls
 from iarnet.network.loopback import LoopbackCalls
 from iarnet.observability import logging
 from iarnet.planning.publish_policy import PublishPolicy
-from iarnet.providers.base import Provider
+from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.docker.factory import DockerOptions, default_docker_sockets
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.registries.credentials import RegistryCredentials
@@ -71,6 +71,7 @@ from workers.pools import ActivityGroups
 from workers.process import data_directory, node_mode, roles
 from workers.process.api_server import format_docs_url, run_api_server
 from workers.process.grpc_server import GrpcServers, run_grpc_server, run_in_background
+from workers.process.node_mode import NodeEnvironment
 from workers.process.roles import ProcessRole
 from workers.recovery.missing_workflows import (
     ensure_gossip,
@@ -85,6 +86,8 @@ from workers.wiring import analysis
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.control import NodeControl
 from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
+from workers.wiring.kubernetes import NodeClusters
+from workers.wiring.local_cluster import LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
@@ -134,19 +137,24 @@ class NodeAdapters:
     peer_methods: PeerMethods
     peer_providers: PeerProviderSupervisor
     control: NodeControl
+    clusters: NodeClusters
 
 
 def main(loaded: LoadedSettings, environ: Mapping[str, str], role: ProcessRole = "node") -> None:
     """Run `iarnet up`, `iarnet api` or `iarnet worker` until SIGTERM or SIGINT."""
-    settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environ), role)
+    environment = node_mode.inspect_environment(loaded.settings, environ)
+    settings = roles.apply_process_role(node_mode.resolve_node_mode(loaded.settings, environment), role)
     fault_injection.enable_fault_injection(environ.get("IARNET_FAULTS", ""))
     with data_directory.lock_data_directory(settings.data_dir):
-        asyncio.run(_run_until_signal(settings, role))
+        asyncio.run(_run_until_signal(settings, role, environment))
 
 
 @asynccontextmanager
 async def run_node(
-    settings: Settings, role: ProcessRole = "node", extra_providers: Sequence[Provider] = ()
+    settings: Settings,
+    role: ProcessRole = "node",
+    extra_providers: Sequence[Provider] = (),
+    environment: NodeEnvironment = NodeEnvironment(),
 ) -> AsyncIterator[RunningNode]:
     """Run a node for the duration of the block, and shut it down cleanly.
 
@@ -154,7 +162,7 @@ async def run_node(
     are attached in addition to the detected and registered ones.
     """
     async with AsyncExitStack() as stack:
-        adapters = await _create_adapters(stack, settings)
+        adapters = await _create_adapters(stack, settings, environment)
         if role != "node":
             adapters.peer_calls.set_client(None)
         interceptors = await _start_tracing(stack, settings)
@@ -163,11 +171,13 @@ async def run_node(
             client.connect_temporal(settings, worker_identity, utc_now, interceptors)
         )
         adapters.sharing.client = connected.client
-        supervisor = _create_provider_supervisor(settings, adapters, connected.client, role)
+        supervisor = _create_provider_supervisor(settings, adapters, connected.client, role, environment)
         recovery = StaleActivityRecovery(connected.client)
         watches: Sequence[WorkflowExecution] = ()
         if role == "api":
-            provider_sync = sync_provider_clients(adapters.providers, adapters.store, supervisor.docker_urls)
+            provider_sync = sync_provider_clients(
+                adapters.providers, adapters.store, supervisor.docker_urls, supervisor.local_cluster
+            )
             stack.callback(asyncio.create_task(provider_sync).cancel)
         else:
             watches = await _start_workers(
@@ -307,13 +317,13 @@ def utc_now() -> datetime:
     return datetime.now(UTC)
 
 
-async def _run_until_signal(settings: Settings, role: ProcessRole) -> None:
+async def _run_until_signal(settings: Settings, role: ProcessRole, environment: NodeEnvironment) -> None:
     logging.configure_logging(settings.logging)
     log_forwarding.forward_temporal_core_logs()
     stop_requested = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop_requested.set)
-    async with run_node(settings, role) as node:
+    async with run_node(settings, role, environment=environment) as node:
         if node.url:
             print(f"IARNet is up.  API and docs: {format_docs_url(node.url, node.token)}", flush=True)
         else:
@@ -323,7 +333,7 @@ async def _run_until_signal(settings: Settings, role: ProcessRole) -> None:
         await stop_requested.wait()
 
 
-async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAdapters:
+async def _create_adapters(stack: AsyncExitStack, settings: Settings, environment: NodeEnvironment) -> NodeAdapters:
     store = await open_store(settings.database_url, utc_now)
     stack.push_async_callback(store.aclose)
     owner = await store.installation.get_or_create_owner(f"{settings.node_name}-{token_hex(3)}")
@@ -353,6 +363,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         ),
     )
     stack.push_async_callback(providers.aclose)
+    clusters = NodeClusters(settings, owner, secrets, environment.service_account)
+    providers.add_factory("kubernetes", clusters)
     mesh = GatewayMesh(store, node_mode.get_local_provider_id(settings), serves_domains=settings.gateway.enabled)
     relays = mesh.relays = NodeRelays(settings, peer_calls, peer_methods)
     remote_gateways = RemoteGateways(settings, store, secrets, mesh)
@@ -422,15 +434,17 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings) -> NodeAda
         peer_methods,
         peer_providers,
         control,
+        clusters,
     )
 
 
 def _create_provider_supervisor(
-    settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole
+    settings: Settings, adapters: NodeAdapters, client: Client, role: ProcessRole, environment: NodeEnvironment
 ) -> ProviderSupervisor:
     can_own_providers = role != "api" and node_mode.can_own_providers(settings)
     if role != "api" and not can_own_providers:
         log.info("registered providers are left to other nodes", hint="Set node_name to attach them to this node.")
+    fallback_urls = default_docker_sockets(Path.home(), os.getuid()) if environment.falls_back_to_docker else ()
     return ProviderSupervisor(
         node=settings.node_name,
         providers=adapters.providers,
@@ -444,6 +458,7 @@ def _create_provider_supervisor(
         shares_store=settings.shares_store,
         can_own_providers=can_own_providers,
         clock=utc_now,
+        local_cluster=LocalCluster(adapters.clusters, fallback_urls) if settings.mode == "k8s" else None,
     )
 
 
@@ -489,10 +504,12 @@ def _create_monitor(
     sharing: NodeSharing,
     provider: Provider,
 ) -> ProviderMonitor:
-    """Create a provider's monitor. The node's limits and the system reserve apply only to the local provider."""
+    """Create a provider's monitor. The node's limits apply to its own providers, and the reserve to its machine."""
     limits, reserve = ProviderLimits(), Resources()
     if provider.info.origin == "internal":
         limits, reserve = settings.resource_limits.to_provider_limits(), settings.system_reserve.to_resources()
+    if provider.info.id == LOCAL_CLUSTER_ID:
+        limits = settings.resource_limits.to_provider_limits()
     limits = providers.get_limits(provider.info.id) or limits
     gateway = node_gateways.get(provider.info.id)
     measure, is_adopted = sharing.leases.measure_usage, sharing.controllers.is_own_app_adopted

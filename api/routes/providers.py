@@ -5,7 +5,8 @@ from pydantic import Field
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import PrincipalDep, require
+from api.provider_registration import register_provider, unregister_provider
 from api.schemas.requests import PlainText
 from iarnet.errors import AlreadyExists, Conflict, NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.models.base import Value
@@ -16,6 +17,7 @@ from iarnet.models.provider import (
     ProviderState,
 )
 from iarnet.models.resources import Resources
+from iarnet.providers.capabilities import check_provider_access
 
 router = APIRouter(prefix="/api/v1", tags=["providers"])
 
@@ -69,9 +71,11 @@ async def list_providers(context: ContextDep) -> ProviderList:
     responses=error_responses(AlreadyExists, NotFound, ProviderRefused, ProviderUnavailable),
     dependencies=[require("provider.manage", "provider")],
 )
-async def add_provider(body: ProviderRegistration, context: ContextDep, response: Response) -> ProviderAdded:
-    """Register a provider and connect to it."""
-    health = await context.add_provider(body)
+async def add_provider(
+    body: ProviderRegistration, context: ContextDep, principal: PrincipalDep, response: Response
+) -> ProviderAdded:
+    """Register a provider and connect to it. Credentials in `config` are stored as secrets."""
+    health = await register_provider(context, principal, body)
     response.headers["Location"] = f"/api/v1/providers/{body.id}"
     return ProviderAdded(id=body.id, health=health)
 
@@ -101,8 +105,8 @@ async def get_provider(provider_id: PlainText, context: ContextDep) -> ProviderS
     dependencies=[require("provider.manage", "provider")],
 )
 async def remove_provider(provider_id: PlainText, context: ContextDep) -> None:
-    """Disconnect a provider and delete its registration."""
-    await context.remove_provider(provider_id)
+    """Disconnect a provider and delete its registration and the credentials that were submitted with it."""
+    await unregister_provider(context, provider_id)
 
 
 @router.post(
@@ -113,7 +117,7 @@ async def remove_provider(provider_id: PlainText, context: ContextDep) -> None:
     dependencies=[require("provider.manage", "provider")],
 )
 async def test_provider(provider_id: PlainText, context: ContextDep) -> ProviderHealth:
-    """Check a provider now and return its latency, or the reason why it is unreachable."""
+    """Check a provider now and return its latency and missing permissions, or why it is unreachable."""
     try:
         provider = context.providers.get(provider_id)
     except NotFound:
@@ -121,7 +125,7 @@ async def test_provider(provider_id: PlainText, context: ContextDep) -> Provider
         if not health.problem:
             raise
         return health  # the recorded reason why connecting failed at startup
-    return await provider.check_health()
+    return await check_provider_access(provider)
 
 
 @router.get(

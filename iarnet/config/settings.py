@@ -19,6 +19,7 @@ from pydantic.fields import FieldInfo
 from iarnet.config.agent import NODE_NAME_PATTERN, AgentSettings
 from iarnet.config.discovery import DiscoverySettings
 from iarnet.config.gossip import GossipSettings
+from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.network import NetworkSettings
 from iarnet.config.sections import (
     AnalysisSettings,
@@ -108,6 +109,7 @@ class Settings(Value):
     gossip: GossipSettings = GossipSettings()
     temporal: TemporalSettings = TemporalSettings()
     docker: DockerSettings = DockerSettings()
+    kubernetes: KubernetesSettings = KubernetesSettings()
     gateway: GatewaySettings = GatewaySettings()
     analysis: AnalysisSettings = AnalysisSettings()
     builds: BuildSettings = BuildSettings()

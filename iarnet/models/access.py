@@ -21,6 +21,7 @@ Action = Literal[
     "network.invite",
     "network.manage",
     "network.read",
+    "node.impersonate",
     "node.read",
     "payload.decode",
     "payload.encode",
@@ -40,6 +41,8 @@ Action = Literal[
 """What a request does. `app.deploy` changes the code that runs; `app.operate` stops, starts or scales it.
 
 `network.invite` creates join tokens, and an admin token hands out the key of the network's CA.
+
+`node.impersonate` registers a provider that acts as the node itself, with the service account of its pod.
 
 `payload.encode` authenticates any workflow input, so it includes every action that a workflow performs.
 """

@@ -98,10 +98,11 @@ def _require_numbers(value: object) -> object:
 
 
 class ProviderRegistration(Value):
-    """Connection details of a provider. Credentials are names of stored secrets, never values.
+    """Connection details of a provider. It is stored with the names of secrets, never with their values.
 
     For Docker, use `tcp://host:2376` with `config.ca_cert`, `config.client_cert` and the secret `client_key`, or
-    `ssh://user@host` with the secret `ssh_key`.
+    `ssh://user@host` with the secret `ssh_key`. For Kubernetes, use the secret `kubeconfig`, or `https://host:6443`
+    with the secret `token`, or `config.in_cluster`. A credential that is submitted in `config` is moved to a secret.
     """
 
     id: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,62}$", examples=["rack-2"])
@@ -114,15 +115,33 @@ class ProviderRegistration(Value):
     labels: dict[str, str] = {}
     limits: Annotated[ProviderLimits | None, BeforeValidator(_require_numbers)] = None
 
+    @property
+    def secret_prefix(self) -> str:
+        """The name below which the credentials that were submitted with the registration are stored."""
+        return f"credentials/provider-{self.id}"
+
+
+class MissingPermission(Value):
+    """Operations that a platform denies. `feature` is what is unavailable as a result; empty if they are required."""
+
+    resource: str = Field(examples=["deployments.apps"])
+    verbs: tuple[str, ...]
+    scope: str = Field(examples=["in namespace default"])
+    feature: str = ""
+
 
 class ProviderHealth(Value):
-    """Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable."""
+    """Result of a provider's connectivity check. `problem` and `hint` are set if it is unreachable.
+
+    Permissions are checked only when a provider is added or tested.
+    """
 
     reachable: bool
     latency_s: float = 0.0
     version: str = Field(default="", examples=["27.3.1"])
     problem: str = ""
     hint: str = ""
+    missing_permissions: tuple[MissingPermission, ...] = ()
 
 
 class ProviderState(Value):

@@ -31,6 +31,9 @@ from iarnet.models.traffic import AppNetwork
 LOCAL_PROVIDER_ID = "local-docker"
 """ID of the Docker provider on the node's own machine."""
 
+LOCAL_CLUSTER_ID = "local-kubernetes"
+"""ID of the Kubernetes provider for the node's own cluster."""
+
 
 class ImageSource(Protocol):
     """A source of images that a provider lacks, usually the engine that built them."""
@@ -392,6 +395,24 @@ class Shareable(Protocol):
 
     def create_partition(self, owner: str, secrets: SecretReader, images: ImagePolicy) -> ProviderPartition:
         """Return a provider on the same platform that sees and changes only the objects and images of `owner`."""
+
+
+@runtime_checkable
+class AccessCheck(Protocol):
+    """A provider whose account may be allowed only some of its operations."""
+
+    async def check_access(self) -> ProviderHealth:
+        """Check as `check_health` does, but contact the platform now and check every permission. Never raises."""
+        ...
+
+
+@runtime_checkable
+class RegistrationResolver(Protocol):
+    """A factory whose registrations have defaults that must not change once instances depend on them."""
+
+    async def resolve_registration(self, registration: ProviderRegistration) -> ProviderRegistration:
+        """Return the registration to store, with those defaults filled in. May contact the platform."""
+        ...
 
 
 class ProviderFactory(Protocol):

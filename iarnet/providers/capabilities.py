@@ -6,7 +6,9 @@ A `get_` function serves callers that can do without the protocol. A `require_` 
 from typing import cast
 
 from iarnet.errors import ProviderRefused
+from iarnet.models.provider import ProviderHealth
 from iarnet.providers.base import (
+    AccessCheck,
     AppNetworks,
     Exec,
     HostPorts,
@@ -24,6 +26,11 @@ async def can_supply_image(source: ImageSource | None, image: str, architecture:
     if architecture and isinstance(source, ImageCatalog):
         return await source.has_image_for(image, architecture)
     return source is not None and await source.has_image(image)
+
+
+async def check_provider_access(provider: Provider) -> ProviderHealth:
+    """Check a provider's health, and its permissions if its platform has any. Never raises."""
+    return await (provider.check_access() if isinstance(provider, AccessCheck) else provider.check_health())
 
 
 def get_image_store(provider: Provider) -> ImageStore | None:

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from iarnet.errors import AlreadyExists, InvalidInput, NotFound
 from iarnet.models.provider import ProviderInfo, ProviderRegistration, ProviderType
 from iarnet.models.resources import ProviderLimits
-from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, ProviderFactory, SecretReader
+from iarnet.providers.base import LOCAL_PROVIDER_ID, Provider, ProviderFactory, RegistrationResolver, SecretReader
 from iarnet.providers.docker.factory import DockerOptions, DockerProviderFactory
 
 
@@ -79,6 +79,13 @@ class ProviderRegistry:
         if provider.info.id in self._providers:
             raise AlreadyExists(f"Provider {provider.info.id} already exists.", hint="Choose another ID.")
         self._providers[provider.info.id] = provider
+
+    async def resolve_registration(self, registration: ProviderRegistration) -> ProviderRegistration:
+        """Return a new registration as it must be stored. Raises what `register` does, or `ProviderUnavailable`."""
+        factory = self._factories.get(registration.type)
+        if isinstance(factory, RegistrationResolver):
+            return await factory.resolve_registration(registration)
+        return registration
 
     async def register(self, registration: ProviderRegistration) -> Provider:
         """Create and add a provider from its registration, without connecting to it.

@@ -255,11 +255,11 @@ def test_an_engine_that_comes_up_later_is_found(tmp_path: Path, repositories: Pa
 
 
 @pytest.mark.slow
-def test_k8s_mode_is_rejected(tmp_path: Path) -> None:
+def test_k8s_mode_without_cluster_is_rejected(tmp_path: Path) -> None:
     never = NodeProcess(tmp_path, "none")
     refusal = parse_error(never.cli("--json", "up", "--mode", "k8s"))
     assert (refusal["code"], refusal["where"]) == ("PrerequisiteMissing", "mode")
-    assert "no Kubernetes provider" in refusal["message"]
+    assert "does not run in a pod" in refusal["message"]
     assert not never.data.exists()
 
 

@@ -1,43 +1,66 @@
 """The node's mode: standalone, or inside a Kubernetes cluster."""
 
 from collections.abc import Mapping
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Literal
 
+from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.settings import Settings
-from iarnet.errors import PrerequisiteMissing
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.providers.base import LOCAL_PROVIDER_ID
+from iarnet.providers.kubernetes.credentials import ServiceAccount, find_service_account
 
 NodeMode = Literal["standalone", "k8s"]
 
-SERVICE_ACCOUNT_TOKEN = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
-"""Kubernetes mounts this file into every pod that may call its API."""
+
+@dataclass(frozen=True)
+class NodeEnvironment:
+    """Where a node runs.
+
+    Attributes:
+        service_account: That of the node's pod, if the node runs in a cluster.
+        falls_back_to_docker: Neither the mode nor `docker.host` is configured, so a Docker engine may replace a
+            cluster that cannot be used.
+    """
+
+    service_account: ServiceAccount | None = None
+    falls_back_to_docker: bool = False
 
 
-def detect_node_mode(
-    mode: Literal["", "standalone", "k8s"], environ: Mapping[str, str], *, service_account: bool
-) -> NodeMode:
-    """Return the configured mode, or `k8s` if both the cluster's address and a service account are present."""
-    if mode:
-        return mode
-    return "k8s" if environ.get("KUBERNETES_SERVICE_HOST") and service_account else "standalone"
+def inspect_environment(settings: Settings, environ: Mapping[str, str]) -> NodeEnvironment:
+    """Return where a node with these unresolved settings runs."""
+    return NodeEnvironment(find_service_account(environ), not settings.mode and not settings.docker.host)
 
 
-def resolve_node_mode(settings: Settings, environ: Mapping[str, str]) -> Settings:
-    """Return the settings with `mode` filled in.
+def resolve_node_mode(settings: Settings, environment: NodeEnvironment) -> Settings:
+    """Return the settings with `mode` filled in: `k8s` if the node has a cluster of its own.
+
+    That is the one in `kubernetes.kubeconfig`, or else the one that it runs in. `KUBECONFIG` and `~/.kube/config` are
+    never read, because they often point to a production cluster (decision 0119).
 
     Raises:
-        PrerequisiteMissing: The configured mode is not supported by this version.
+        PrerequisiteMissing: The mode is `k8s`, but the node has no cluster.
+        InvalidConfig: A Kubernetes setting would have no effect.
     """
-    if settings.mode == "k8s":
+    cluster = settings.kubernetes
+    has_cluster = bool(cluster.kubeconfig or environment.service_account)
+    if settings.mode == "k8s" and not has_cluster:
         raise PrerequisiteMissing(
-            "The mode k8s is not supported: this version has no Kubernetes provider.",
+            "The mode is k8s, but this process does not run in a pod with a service account.",
             where="mode",
-            hint="Leave `mode` empty or set it to standalone, even in a cluster. Add Docker engines with "
-            "`iarnet providers add`.",
+            hint="Set kubernetes.kubeconfig to use a cluster from outside, or leave `mode` empty to use Docker.",
         )
-    found = detect_node_mode(settings.mode, environ, service_account=SERVICE_ACCOUNT_TOKEN.exists())
-    return settings.model_copy(update={"mode": found})
+    mode: NodeMode = settings.mode or ("k8s" if has_cluster else "standalone")
+    if mode == "standalone" and cluster != KubernetesSettings():
+        raise InvalidConfig(
+            "The `kubernetes` settings have no effect, because the mode is standalone.",
+            where="kubernetes",
+            hint="Set kubernetes.kubeconfig and the mode k8s, or pass options to `iarnet providers add` instead.",
+        )
+    if cluster.context and not cluster.kubeconfig:
+        hint = "Set kubernetes.kubeconfig, or remove the context."
+        raise InvalidConfig("A context requires a kubeconfig.", where="kubernetes.context", hint=hint)
+    return settings.model_copy(update={"mode": mode})
 
 
 def get_local_provider_id(settings: Settings) -> str:

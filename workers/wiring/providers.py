@@ -13,17 +13,27 @@ from temporalio.client import Client
 from temporalio.service import RPCError
 
 from iarnet.builds.lazy_builder import LazyImageBuilder
-from iarnet.errors import AlreadyExists, Conflict, IarnetError, InvalidInput, NotFound, ProviderUnavailable
+from iarnet.errors import (
+    AlreadyExists,
+    Conflict,
+    IarnetError,
+    InvalidInput,
+    NotFound,
+    ProviderRefused,
+    ProviderUnavailable,
+)
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderRegistration, ProviderState
 from iarnet.models.resources import Capacity, Resources
 from iarnet.models.sharing import is_borrowed
 from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
-from iarnet.providers.base import Provider
+from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 from workers.recovery.missing_workflows import end_provider_watch, ensure_provider_watch
+from workers.wiring.local_cluster import LocalCluster
 from workers.wiring.remote_gateways import RemoteGateways
 
 _SYNC_INTERVAL_S = 2.0
@@ -42,6 +52,7 @@ class ProviderSupervisor:
         docker_urls: Where to look for the local engine; empty if it is disabled.
         shares_store: Other nodes use the same store.
         can_own_providers: If False, newly added providers are left to other nodes.
+        local_cluster: The node's own cluster, in the mode `k8s`.
         _problems: The last reported error of each provider that could not be attached.
     """
 
@@ -57,6 +68,7 @@ class ProviderSupervisor:
     shares_store: bool
     can_own_providers: bool
     clock: Clock
+    local_cluster: LocalCluster | None = None
     _problems: dict[str, str] = field(default_factory=dict)
     _lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -81,6 +93,7 @@ class ProviderSupervisor:
 
         Raises:
             ProviderUnavailable: The provider does not respond.
+            ProviderRefused: The provider's account lacks a permission.
             AlreadyExists: The ID is in use.
             InvalidInput: The registration is invalid or uses the local engine's ID.
             NotFound: A referenced secret does not exist.
@@ -89,8 +102,12 @@ class ProviderSupervisor:
             raise InvalidInput(
                 f"{self.local_provider_id} is this node's local Docker engine.", where="id", hint="Choose another ID."
             )
+        if registration.id == LOCAL_CLUSTER_ID:
+            hint = "Choose another ID."
+            raise InvalidInput(f"{LOCAL_CLUSTER_ID} is reserved for a node's own cluster.", where="id", hint=hint)
         if await self._is_discovered(registration.id):
             raise AlreadyExists(f"{registration.id} is a peer's provider.", where="id", hint="Choose another ID.")
+        registration = await self.providers.resolve_registration(registration)
         async with self._lock:
             provider = await self.providers.register(registration)
             try:
@@ -100,7 +117,7 @@ class ProviderSupervisor:
             except BaseException:
                 await self.providers.unregister(registration.id)
                 raise
-            if self.can_own_providers and await self._owns(registration):
+            if self.can_own_providers and await self._owns_registered(registration):
                 await self._attach(provider, added=True)
             elif self.can_own_providers:
                 await self.providers.unregister(registration.id)
@@ -131,26 +148,61 @@ class ProviderSupervisor:
                 log.exception("provider sync failed")
 
     async def _sync(self) -> None:
-        await asyncio.gather(self._attach_local_docker(), self._restore(), self._detach_removed())
+        await asyncio.gather(self._attach_local_providers(), self._restore(), self._detach_removed())
 
-    async def _attach_local_docker(self) -> None:
+    async def _attach_local_providers(self) -> None:
+        """Attach the node's own cluster and engine. A detected mode prefers the cluster and falls back to Docker."""
+        if not self.local_cluster:
+            await asyncio.gather(self._attach_local_docker(self.docker_urls), self._report_disabled_cluster())
+        elif fallback_urls := self.local_cluster.fallback_docker_urls:
+            await self._attach_local_cluster(self.local_cluster)
+            # An engine that was used once may still run applications.
+            if LOCAL_CLUSTER_ID in self._problems or await self._find_own_state(self.local_provider_id):
+                await self._attach_local_docker(fallback_urls)
+        else:
+            await asyncio.gather(
+                self._attach_local_cluster(self.local_cluster), self._attach_local_docker(self.docker_urls)
+            )
+
+    async def _attach_local_cluster(self, cluster: LocalCluster) -> None:
+        info = cluster.clusters.local_info
+        if self._is_attached(info.id) or not cluster.is_attempt_due or not await self._owns(info):
+            return
+        try:
+            provider = await cluster.connect()
+        except IarnetError as error:
+            previous = await self._find_own_state(info.id)
+            await self._report_error(previous.info if previous else info, error.message, error.hint)
+        else:
+            await self.attach_existing(provider)
+
+    async def _report_disabled_cluster(self) -> None:
+        """Mark the cluster of an earlier configuration as unreachable, so that placement skips it."""
+        if LOCAL_CLUSTER_ID not in self._problems and (previous := await self._find_own_state(LOCAL_CLUSTER_ID)):
+            await self._report_error(previous.info, "The node's own cluster is disabled.", "Set the mode to k8s.")
+
+    async def _find_own_state(self, provider_id: str) -> ProviderState | None:
+        found = next((s for s in await self.store.providers.list_states() if s.info.id == provider_id), None)
+        return found if found and (found.info.home == self.node or not self.shares_store) else None
+
+    async def _attach_local_docker(self, urls: tuple[str, ...]) -> None:
         if self._is_attached(self.local_provider_id):
             return
-        for url in self.docker_urls:
+        for url in urls:
             if provider := await self.providers.discover_local_docker([url]):
                 self.builder.use_engine(url)
                 await self._attach(provider)
                 return
-        await self._report_missing_docker()
+        await self._report_missing_docker(urls)
 
-    async def _report_missing_docker(self) -> None:
+    async def _report_missing_docker(self, urls: tuple[str, ...]) -> None:
         """Mark the local engine as unreachable, even if it was active before, so that placement skips it."""
         states = await self.store.providers.list_states()
         previous = next((s.info for s in states if s.info.id == self.local_provider_id), None)
         if previous and previous.home != self.node:
             return
-        if self.docker_urls:
-            where = ", ".join(self.docker_urls)
+        if urls and (previous or self.docker_urls):
+            where = ", ".join(urls)
             hint = "Start Docker; it is detected within seconds. Run `iarnet doctor` for details."
             await self._report_error(
                 local_provider_info(self.node, self.local_provider_id),
@@ -165,10 +217,13 @@ class ProviderSupervisor:
         """Attach the registered providers that this node owns and has not attached yet."""
         async with self._lock:
             registered = await self.store.providers.list_registrations()
-            missing = [r for r in registered if not self._is_attached(r.id) and await self._owns(r)]
+            missing = [r for r in registered if not self._is_attached(r.id) and await self._owns_registered(r)]
             await asyncio.gather(*(self._restore_one(r) for r in missing))
 
-    async def _owns(self, registration: ProviderRegistration) -> bool:
+    async def _owns_registered(self, registration: ProviderRegistration) -> bool:
+        return await self._owns(registered_provider_info(registration, self.node))
+
+    async def _owns(self, info: ProviderInfo) -> bool:
         """Return whether this node owns a provider, claiming it if unowned.
 
         A single node owns all, even after a rename.
@@ -176,16 +231,11 @@ class ProviderSupervisor:
         if not self.shares_store:
             return True
         states = await self.store.providers.list_states()
-        if known := next((s for s in states if s.info.id == registration.id), None):
+        if known := next((s for s in states if s.info.id == info.id), None):
             return known.info.home == self.node
         if not self.can_own_providers:
             return False
-        return (
-            await self.store.providers.claim_home(
-                self._unreachable_state(registered_provider_info(registration, self.node))
-            )
-            == self.node
-        )
+        return await self.store.providers.claim_home(self._unreachable_state(info)) == self.node
 
     async def _detach_removed(self) -> None:
         """Detach the providers that were removed through another node, and delete the state that our monitor stored
@@ -199,7 +249,7 @@ class ProviderSupervisor:
                 if (
                     provider.info.origin != "internal"
                     and not provider.info.node_id
-                    and provider.info.id not in registered
+                    and provider.info.id not in {*registered, LOCAL_CLUSTER_ID}
                 ):
                     await self._detach(provider.info.id)
                     await self.store.providers.unregister(provider.info.id)
@@ -269,6 +319,9 @@ class ProviderSupervisor:
                 where=self.local_provider_id,
                 hint=hint,
             )
+        if provider_id == LOCAL_CLUSTER_ID and self.local_cluster:
+            hint = "To disable it, start the node in the mode standalone."
+            raise Conflict(f"{provider_id} is this node's own cluster.", where=provider_id, hint=hint)
         if await self._is_discovered(provider_id):
             hint = "To stop using a member, run `iarnet network deny NODE`."
             raise Conflict(f"{provider_id} is a peer's provider.", where=provider_id, hint=hint)
@@ -309,7 +362,8 @@ class ProviderSupervisor:
 
 
 async def _require_reachable(provider: Provider) -> ProviderHealth:
-    health = await provider.check_health()
+    health = await check_provider_access(provider)
     if not health.reachable:
-        raise ProviderUnavailable(health.problem, where=provider.info.id, hint=health.hint)
+        kind = ProviderRefused if health.missing_permissions else ProviderUnavailable
+        raise kind(health.problem, where=provider.info.id, hint=health.hint)
     return health

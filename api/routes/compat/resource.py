@@ -4,12 +4,12 @@ from fastapi import APIRouter, Response
 
 from api.deps import ContextDep
 from api.errors import error_responses
-from api.permissions import require
+from api.permissions import PrincipalDep, require
+from api.provider_registration import register_provider
 from api.schemas import compat
 from api.schemas.requests import derive_name
 from iarnet.errors import (
     AlreadyExists,
-    IarnetError,
     InvalidInput,
     ProviderRefused,
     ProviderUnavailable,
@@ -25,7 +25,6 @@ _PROVIDER_TYPES: dict[str, ProviderType] = {
     "vm": "vm",
 }
 _URL_SCHEMES = {"docker": "tcp", "kubernetes": "https", "vm": "ssh"}
-_SECRET_CONFIG_KEYS = {"kubeconfig", "client_key", "ssh_key", "token", "password"}
 
 
 @router.get(
@@ -63,43 +62,24 @@ async def list_providers(context: ContextDep) -> compat.CompatProviderList:
     dependencies=[require("provider.manage", "provider")],
 )
 async def add_provider(
-    body: compat.CompatProviderBody, context: ContextDep, response: Response
+    body: compat.CompatProviderBody, context: ContextDep, principal: PrincipalDep, response: Response
 ) -> compat.CompatProvider:
     """Register a provider. Credentials in `config` are stored as secrets."""
-    registration, credentials = _build_registration(body)
-    if registration.id in {r.id for r in await context.store.providers.list_registrations()}:
-        hint = "Choose another name, or remove the existing provider first."
-        raise AlreadyExists(f"Provider {registration.id!r} already exists.", where=registration.id, hint=hint)
-    for name, value in credentials.items():
-        await context.secrets.put(name, value)
-    try:
-        await context.add_provider(registration)
-    except IarnetError:
-        for name in credentials:
-            await context.secrets.delete(name)
-        raise
+    registration = _build_registration(body)
+    await register_provider(context, principal, registration)
     response.headers["Location"] = f"/api/v1/providers/{registration.id}"
     return compat.to_compat_provider(await _load_provider_state(context, registration))
 
 
-def _build_registration(body: compat.CompatProviderBody) -> tuple[ProviderRegistration, dict[str, str]]:
-    """Return the registration and the secret values that it references, by secret name."""
+def _build_registration(body: compat.CompatProviderBody) -> ProviderRegistration:
     kind = _PROVIDER_TYPES.get(body.type.lower())
     if kind is None:
         raise InvalidInput(
             f"Unknown provider type {body.type!r}.", where="type", hint=f"Use one of: {', '.join(_PROVIDER_TYPES)}."
         )
-    provider_id = derive_name(body.name, "")
-    names = {key: f"credentials/provider-{provider_id}/{key}" for key in body.config if key in _SECRET_CONFIG_KEYS}
-    registration = ProviderRegistration(
-        id=provider_id,
-        name=body.name,
-        type=kind,
-        url=f"{_URL_SCHEMES[kind]}://{body.host}:{body.port}",
-        config={key: value for key, value in body.config.items() if key not in _SECRET_CONFIG_KEYS},
-        secrets=names,
-    )
-    return registration, {name: body.config[key] for key, name in names.items()}
+    # A kubeconfig names its own server, so a cluster needs no host.
+    url = "" if kind == "kubernetes" and not body.host else f"{_URL_SCHEMES[kind]}://{body.host}:{body.port}"
+    return ProviderRegistration(id=derive_name(body.name, ""), name=body.name, type=kind, url=url, config=body.config)
 
 
 async def _load_provider_state(context: ContextDep, registration: ProviderRegistration) -> ProviderState:

@@ -50,9 +50,31 @@ def add_provider(
     ctx: typer.Context,
     provider: _ProviderArgument,
     url: Annotated[
-        str, typer.Argument(metavar="URL", help="Such as tcp://host:2376 or ssh://user@host.", show_default=False)
-    ],
-    kind: Annotated[str, typer.Option("--type", metavar="TYPE", help="Provider type.")] = "docker",
+        str,
+        typer.Argument(
+            metavar="[URL]",
+            help="Such as tcp://host:2376, ssh://user@host or, for a cluster, https://host:6443.",
+            show_default=False,
+        ),
+    ] = "",
+    kind: Annotated[
+        str, typer.Option("--type", metavar="TYPE", help="Provider type: docker or kubernetes. Detected by default.")
+    ] = "",
+    kubeconfig: Annotated[
+        Path | None, typer.Option("--kubeconfig", metavar="FILE", help="Register the cluster in this kubeconfig.")
+    ] = None,
+    context: Annotated[
+        str, typer.Option("--context", metavar="NAME", help="Context in the kubeconfig. Defaults to the current one.")
+    ] = "",
+    token_file: Annotated[
+        Path | None, typer.Option("--token-file", metavar="FILE", help="File with a bearer token for the cluster.")
+    ] = None,
+    in_cluster: Annotated[
+        bool, typer.Option("--in-cluster", help="Register the cluster that the node runs in, as its service account.")
+    ] = False,
+    namespace: Annotated[
+        str, typer.Option("--namespace", metavar="NAME", help="Run all applications in this namespace.")
+    ] = "",
     title: Annotated[str, typer.Option("--title", metavar="TEXT", help="Display name. Defaults to the ID.")] = "",
     config: Annotated[
         list[str] | None,
@@ -82,17 +104,22 @@ def add_provider(
         ),
     ] = None,
 ) -> None:
-    """Register a provider and connect to it."""
+    """Register a Docker engine or a Kubernetes cluster.
+
+    A kubeconfig or token is kept in the node's secret store.
+    """
     session = get_session(ctx)
     values = {
         key: _read_value(value, session.cwd) for key, value in parse_key_values(config, "--config-value").items()
     }
+    cluster = _read_cluster_config(session.cwd, kubeconfig, context, token_file, in_cluster, namespace)
+    kind = _detect_type(kind, url, has_cluster_options=bool(cluster))
     body = {
         "id": provider,
         "name": title or provider,
         "type": kind,
         "url": url,
-        "config": values,
+        "config": values | cluster,
         "secrets": parse_key_values(secrets, "--secret"),
         "labels": parse_key_values(labels, "--label"),
         "limits": _parse_limits(limits) if limits else None,
@@ -102,9 +129,9 @@ def add_provider(
 
 
 def check_provider(ctx: typer.Context, provider: _ProviderArgument) -> None:
-    """Check that a provider is reachable.
+    """Check that a provider is reachable and has its permissions.
 
-    Exits with 1 if it is not.
+    Exits with 1 if the provider cannot be used.
     """
     session = get_session(ctx)
     health = session.client.post("providers", provider, "test")
@@ -155,9 +182,48 @@ def _format_discovered_row(discovered: dict[str, Any]) -> tuple[Any, ...]:
 
 
 def _format_health(health: dict[str, Any]) -> str:
+    missing = health["missing_permissions"]
     if health["reachable"]:
-        return f"reachable in {health['latency_s'] * 1000:.0f} ms, version {health['version']}"
-    return f"unreachable: {health['problem']}" + (f"\n  hint: {health['hint']}" if health["hint"] else "")
+        lines = [f"reachable in {health['latency_s'] * 1000:.0f} ms, version {health['version']}"]
+    else:
+        lines = ["reachable, but permissions are missing" if missing else f"unreachable: {health['problem']}"]
+    for each in missing:
+        effect = f" (optional, for {each['feature']})" if each["feature"] else ""
+        lines.append(f"missing: {', '.join(each['verbs'])} on {each['resource']}, {each['scope']}{effect}")
+    if health["hint"] and not health["reachable"]:
+        lines.append(f"hint: {health['hint']}")
+    return "\n  ".join(lines)
+
+
+def _read_cluster_config(
+    cwd: Path, kubeconfig: Path | None, context: str, token_file: Path | None, in_cluster: bool, namespace: str
+) -> dict[str, str]:
+    """Return the `config` of a cluster. Files are read here, because the node reads none for a registration."""
+    config = {"namespace": namespace} if namespace else {}
+    if kubeconfig:
+        from iarnet.providers.kubernetes.kubeconfig import inline_kubeconfig
+
+        config["kubeconfig"] = inline_kubeconfig(cwd / kubeconfig.expanduser(), context)
+    elif context:
+        hint = "Name the file too, such as --kubeconfig ~/.kube/config."
+        raise InvalidInput("--context requires --kubeconfig.", where="--context", hint=hint)
+    if token_file:
+        config["token"] = _read_value(f"@{token_file}", cwd).strip()
+    if in_cluster:
+        config["in_cluster"] = "true"
+    return config
+
+
+def _detect_type(kind: str, url: str, *, has_cluster_options: bool) -> str:
+    detected = "kubernetes" if has_cluster_options or url.startswith("https://") else "docker"
+    kind = "kubernetes" if kind == "k8s" else kind or detected
+    if has_cluster_options and kind != "kubernetes":
+        hint = "Omit --type, or the options for a cluster."
+        raise InvalidInput(f"The type {kind} takes no options for a cluster.", where="--type", hint=hint)
+    if not url and kind != "kubernetes":
+        hint = "Give an engine's URL, such as ssh://user@host, or a cluster's --kubeconfig."
+        raise InvalidInput("The provider's URL is missing.", where="URL", hint=hint)
+    return kind
 
 
 def _parse_limits(texts: list[str]) -> dict[str, int]:
@@ -181,6 +247,4 @@ def _read_value(value: str, cwd: Path) -> str:
     try:
         return (cwd / value[1:]).read_text()
     except (OSError, UnicodeDecodeError) as error:
-        raise InvalidInput(
-            f"Cannot read the file after the @: {error}", where=value[1:], hint="Specify a text file after the @."
-        ) from error
+        raise InvalidInput(f"Cannot read the file: {error}", where=value[1:], hint="Specify a text file.") from error

@@ -20,6 +20,7 @@ from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from iarnet.cli.doctor.docker import check_docker
+from iarnet.cli.doctor.kubernetes import check_cluster, check_mode
 from iarnet.cli.doctor.ports import check_ports
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
 from iarnet.config.sections import parse_address
@@ -34,7 +35,7 @@ MIN_GIT_VERSION = (2, 37)
 
 def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
     """Run all checks in order, yielding each result as soon as it is available."""
-    yield _check_mode(machine)
+    yield check_mode(machine)
     yield _check_python(machine)
     yield _check_git(machine)
     yield _check_ssh(machine)
@@ -42,6 +43,7 @@ def run_doctor_checks(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult
     yield from _check_envoy(machine)
     yield from _check_analyzer(machine)
     yield from check_docker(machine)
+    yield from check_cluster(machine)
     yield from check_ports(machine)
     yield _check_disk(machine)
     yield _check_memory(machine)
@@ -61,21 +63,6 @@ def is_api_reachable(address: str) -> bool:
         )
     except (httpx.HTTPError, httpx.InvalidURL):
         return False
-
-
-def _check_mode(machine: DoctorCheckContext) -> DoctorCheckResult:
-    from workers.process.node_mode import resolve_node_mode, uses_local_docker
-
-    try:
-        settings = resolve_node_mode(machine.settings, machine.environ)
-    except PrerequisiteMissing as error:
-        return DoctorCheckResult(name="mode", state="fail", message=error.message, fix=error.hint)
-    if settings.mode == "standalone":
-        return DoctorCheckResult(name="mode", state="ok", message="standalone")
-    engine = f", with the engine at {settings.docker.host}" if uses_local_docker(settings) else ""
-    message = f"in a Kubernetes cluster{engine}; this version has no Kubernetes provider"
-    fix = "" if engine else "Add a provider with `iarnet providers add`; nothing can be deployed without one."
-    return DoctorCheckResult(name="mode", state="warn" if fix else "ok", message=message, fix=fix)
 
 
 def _check_python(_: DoctorCheckContext) -> DoctorCheckResult:

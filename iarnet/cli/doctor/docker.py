@@ -15,7 +15,7 @@ import httpx
 
 from iarnet.cli.doctor.firewall import check_firewall
 from iarnet.cli.doctor.result import CHECK_TIMEOUT_S, DoctorCheckContext, DoctorCheckResult
-from iarnet.errors import PrerequisiteMissing
+from iarnet.errors import InvalidConfig, PrerequisiteMissing
 from iarnet.providers.docker.host_network_interfaces import list_ipv4_interfaces
 
 MIN_API_VERSION = (1, 41)
@@ -38,11 +38,12 @@ def check_docker(machine: DoctorCheckContext) -> Iterator[DoctorCheckResult]:
 
 
 def _uses_docker(machine: DoctorCheckContext) -> bool:
-    from workers.process.node_mode import resolve_node_mode, uses_local_docker
+    from workers.process.node_mode import inspect_environment, resolve_node_mode, uses_local_docker
 
+    environment = inspect_environment(machine.settings, machine.environ)
     try:
-        return uses_local_docker(resolve_node_mode(machine.settings, machine.environ))
-    except PrerequisiteMissing:  # an unsupported mode
+        return uses_local_docker(resolve_node_mode(machine.settings, environment))
+    except (InvalidConfig, PrerequisiteMissing):  # the check of the mode reports it
         return False
 
 

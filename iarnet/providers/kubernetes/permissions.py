@@ -29,6 +29,11 @@ class Rule:
     is_cluster_wide: bool = False
     feature: str = ""
 
+    @property
+    def qualified_resource(self) -> str:
+        """The resource as `kubectl` names it, such as `deployments.apps`."""
+        return f"{self.resource}.{self.group}" if self.group else self.resource
+
 
 RULES = (
     Rule("apps", "deployments", _MANAGE),

@@ -1,10 +1,11 @@
 """The Kubernetes provider."""
 
 from iarnet.config.kubernetes import KubernetesOptions
-from iarnet.models.provider import ProviderInfo
+from iarnet.models.provider import ProviderHealth, ProviderInfo
 from iarnet.providers.base import SecretReader
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
+from iarnet.providers.kubernetes.permission_check import check_access
 
 
 class KubernetesProvider:
@@ -31,6 +32,10 @@ class KubernetesProvider:
         self.cluster = Cluster(client, owner, options)
         """What the provider shares with its gateway."""
         self._secrets = secrets
+
+    async def check_access(self) -> ProviderHealth:
+        """Contact the cluster now, and check every RBAC permission. Never raises."""
+        return await check_access(self.cluster.client, self.cluster.options)
 
     async def aclose(self) -> None:
         """Stop the watches and close all connections. Instances keep running."""

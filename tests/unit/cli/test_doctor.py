@@ -60,7 +60,8 @@ def test_all_checks_pass_on_complete_machine(run_doctor):
 @pytest.mark.parametrize(
     ("flags", "name", "message", "fix"),
     [
-        ({"mode": "k8s"}, "mode", "no Kubernetes provider", "providers add"),
+        ({"mode": "k8s"}, "mode", "does not run in a pod", "kubernetes.kubeconfig"),
+        ({"kubernetes__kubeconfig": "/no/config"}, "kubernetes", "Cannot read /no/config", "Correct the path"),
         ({"git__binary": "/no/git"}, "git", "not found", "`git.binary`"),
         ({"git__binary": "/bin/true"}, "git", "too old", "2.37"),
         ({"temporal__binary": "/no/temporal"}, "temporal", "/no/temporal", "temporal"),
@@ -82,16 +83,13 @@ def test_failed_check_names_problem_and_fix(run_doctor, flags, name, message, fi
     assert "hunter2" not in check.model_dump_json()
 
 
-def test_missing_provider_in_cluster_is_warning(run_doctor, tmp_path, monkeypatch):
-    account = tmp_path / "token"
-    account.write_text("t")
-    monkeypatch.setattr("workers.process.node_mode.SERVICE_ACCOUNT_TOKEN", account)
-    pod = {**os.environ, "KUBERNETES_SERVICE_HOST": "10.0.0.1"}
-    found = run_doctor(environ=pod, docker__host="")
-    assert (found["mode"].state, "providers add" in found["mode"].fix) == ("warn", True)
+def test_node_with_cluster_needs_docker_only_if_configured(run_doctor):
+    found = run_doctor(kubernetes__kubeconfig="/no/config", docker__host="")
+    assert (found["mode"].state, found["mode"].message) == ("ok", "k8s, with /no/config")
     assert (found["docker"].state, found["docker"].message) == ("ok", "not used in this configuration")
-    assert run_doctor(environ=pod, docker__host="", mode="standalone")["mode"].message == "standalone"
-    assert run_doctor(environ=pod, docker__host="unix:///no/docker.sock")["docker"].state == "fail"
+    assert "looks for a Docker engine" in found["kubernetes"].fix
+    found = run_doctor(kubernetes__kubeconfig="/no/config", docker__host="unix:///no/docker.sock")
+    assert found["docker"].state == "fail"
 
 
 def test_missing_ssh_is_warning(run_doctor):

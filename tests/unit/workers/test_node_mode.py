@@ -3,41 +3,73 @@ from typing import Any
 
 import pytest
 
+from iarnet.config.kubernetes import KubernetesSettings
 from iarnet.config.sections import DockerSettings
-from iarnet.config.settings import Settings
-from iarnet.errors import PrerequisiteMissing
-from workers.process.node_mode import can_own_providers, detect_node_mode, resolve_node_mode, uses_local_docker
+from iarnet.config.settings import Settings, load_settings
+from iarnet.errors import IarnetError
+from iarnet.providers.kubernetes.credentials import ServiceAccount
+from workers.process.node_mode import (
+    NodeEnvironment,
+    can_own_providers,
+    inspect_environment,
+    resolve_node_mode,
+    uses_local_docker,
+)
 
-POD = {"KUBERNETES_SERVICE_HOST": "10.0.0.1"}
+MACHINE = NodeEnvironment()
+POD = NodeEnvironment(ServiceAccount("https://10.0.0.1:443"))
 
 
 @pytest.mark.parametrize(
-    ("mode", "environ", "service_account", "found"),
+    ("mode", "environment", "kubeconfig", "found"),
     [
-        ("", {}, False, "standalone"),
-        ("", POD, True, "k8s"),
-        ("", POD, False, "standalone"),
-        ("", {}, True, "standalone"),
-        ("", {"KUBERNETES_SERVICE_HOST": ""}, True, "standalone"),
-        ("standalone", POD, True, "standalone"),
-        ("k8s", {}, False, "k8s"),
+        ("", MACHINE, None, "standalone"),
+        ("", POD, None, "k8s"),
+        ("", MACHINE, "/kubeconfig", "k8s"),
+        ("standalone", POD, None, "standalone"),
+        ("k8s", POD, None, "k8s"),
+        ("k8s", MACHINE, "/kubeconfig", "k8s"),
     ],
 )
 def test_configured_mode_overrides_detection(
-    mode: Any, environ: dict[str, str], service_account: bool, found: str
+    tmp_path: Path, mode: Any, environment: NodeEnvironment, kubeconfig: Any, found: str
 ) -> None:
-    assert detect_node_mode(mode, environ, service_account=service_account) == found
+    settings = Settings(data_dir=tmp_path, mode=mode, kubernetes=KubernetesSettings(kubeconfig=kubeconfig))
+    assert resolve_node_mode(settings, environment).mode == found
 
 
-def test_rejects_unsupported_mode(tmp_path: Path) -> None:
-    with pytest.raises(PrerequisiteMissing, match="no Kubernetes provider") as raised:
-        resolve_node_mode(Settings(data_dir=tmp_path, mode="k8s"), POD)
-    assert raised.value.where == "mode"
-    assert "providers add" in raised.value.hint
+@pytest.mark.parametrize(
+    ("mode", "environment", "cluster", "code", "where"),
+    [
+        ("k8s", MACHINE, {}, "PrerequisiteMissing", "mode"),
+        ("standalone", MACHINE, {"kubeconfig": "/kubeconfig"}, "InvalidConfig", "kubernetes"),
+        ("", MACHINE, {"namespace": "apps"}, "InvalidConfig", "kubernetes"),
+        ("", POD, {"context": "other"}, "InvalidConfig", "kubernetes.context"),
+    ],
+)
+def test_rejects_cluster_settings_that_cannot_take_effect(
+    tmp_path: Path, mode: Any, environment: NodeEnvironment, cluster: dict[str, Any], code: str, where: str
+) -> None:
+    with pytest.raises(IarnetError) as raised:
+        resolve_node_mode(
+            Settings(data_dir=tmp_path, mode=mode, kubernetes=KubernetesSettings(**cluster)), environment
+        )
+    assert (type(raised.value).__name__, raised.value.where) == (code, where)
 
 
-def test_resolved_mode_is_never_empty(tmp_path: Path) -> None:
-    assert resolve_node_mode(Settings(data_dir=tmp_path), {}).mode == "standalone"
+def test_never_uses_the_kubeconfig_of_the_user(tmp_path: Path) -> None:
+    kubeconfig = tmp_path / ".kube" / "config"
+    kubeconfig.parent.mkdir()
+    kubeconfig.write_text("clusters: []")
+    environ = {"HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
+    settings = load_settings(None, environ, {}, cwd=tmp_path).settings
+    assert resolve_node_mode(settings, inspect_environment(settings, environ)).mode == "standalone"
+
+
+@pytest.mark.parametrize(("mode", "host", "expected"), [("", "", True), ("k8s", "", False), ("", "none", False)])
+def test_only_detected_mode_falls_back_to_docker(tmp_path: Path, mode: Any, host: str, expected: bool) -> None:
+    settings = Settings(data_dir=tmp_path, mode=mode, docker=DockerSettings(host=host))
+    assert inspect_environment(settings, {}).falls_back_to_docker == expected
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,70 @@
+"""Wiring of Kubernetes providers. A node imports their code only once it uses a cluster."""
+
+import asyncio
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from iarnet.config.kubernetes import KubernetesOptions
+from iarnet.config.settings import Settings
+from iarnet.models.provider import ProviderInfo, ProviderRegistration
+from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.kubernetes.credentials import ServiceAccount
+from iarnet.secrets.base import SecretStore
+
+if TYPE_CHECKING:
+    from iarnet.providers.kubernetes.client import KubernetesClient
+    from iarnet.providers.kubernetes.factory import KubernetesProviderFactory
+
+
+@dataclass(frozen=True)
+class NodeClusters:
+    """Creates the node's Kubernetes providers. Implements `ProviderFactory` and `RegistrationResolver`."""
+
+    settings: Settings
+    owner: str
+    secrets: SecretStore
+    service_account: ServiceAccount | None
+
+    @property
+    def local_info(self) -> ProviderInfo:
+        """The description of the node's own cluster before its first health check.
+
+        Its origin is `external`, because `internal` stands for this machine, which builds images and publishes ports.
+        """
+        return ProviderInfo(
+            id=LOCAL_CLUSTER_ID,
+            name="The node's own Kubernetes cluster",
+            type="kubernetes",
+            origin="external",
+            home=self.settings.node_name,
+        )
+
+    async def create_local(self) -> Provider:
+        """Create the provider for the node's own cluster, without connecting to it."""
+        return await (await self._load_factory()).create_local(self.local_info, self.settings.kubernetes)
+
+    async def create_registered(
+        self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
+    ) -> Provider:
+        """Create the provider for a registered cluster, without connecting to it."""
+        return await (await self._load_factory()).create_registered(info, registration, directory)
+
+    async def resolve_registration(self, registration: ProviderRegistration) -> ProviderRegistration:
+        """Return the registration with its server and namespaces filled in."""
+        return await (await self._load_factory()).resolve_registration(registration)
+
+    async def _load_factory(self) -> "KubernetesProviderFactory":
+        return await asyncio.to_thread(lambda: self._factory)
+
+    @cached_property
+    def _factory(self) -> "KubernetesProviderFactory":
+        from iarnet.providers.kubernetes.factory import KubernetesProviderFactory
+        from iarnet.providers.kubernetes.provider import KubernetesProvider
+
+        def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
+            located = info.model_copy(update={"region": self.settings.agent.region})
+            return KubernetesProvider(located, client, owner=self.owner, secrets=self.secrets, options=options)
+
+        return KubernetesProviderFactory(construct, self.secrets, self.service_account)
