@@ -52,7 +52,7 @@ def add_provider(
     url: Annotated[
         str,
         typer.Argument(
-            metavar="[URL]",
+            metavar="URL",
             help="Such as tcp://host:2376, ssh://user@host or, for a cluster, https://host:6443.",
             show_default=False,
         ),
