@@ -2,12 +2,17 @@
 
 import gc
 import os
+from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import settings
 
 from iarnet.runtime import gc_tuning
+
+if TYPE_CHECKING:
+    from tests.kubernetes_cluster import KubernetesCluster
 
 # No deadline, because it would measure the machine. Fixed examples, so that every run tests the same.
 settings.register_profile("untimed", deadline=None, derandomize=os.environ.get("HYPOTHESIS_PROFILE") != "deep")
@@ -45,6 +50,22 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_collection_finish() -> None:
     """Exclude the collected objects from later garbage collections."""
     gc_tuning.freeze_and_enable_gc()
+
+
+@pytest.fixture(scope="session")
+def kubernetes_cluster() -> Iterator["KubernetesCluster"]:
+    """Provide the cluster that all tests of a run share. A wider fixture than `kube` opens its own `scope()`."""
+    from tests.kubernetes_cluster import open_cluster
+
+    with open_cluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def kube(kubernetes_cluster: "KubernetesCluster") -> Iterator["KubernetesCluster"]:
+    """Provide the shared cluster, and delete what the test creates through it."""
+    with kubernetes_cluster.scope() as cluster:
+        yield cluster
 
 
 def skip_missing(what: str) -> None:
