@@ -105,6 +105,11 @@ class WatchCache:
         for watch in [watch for watch in self._watches.values() if watch.kind == kind]:
             await watch.await_deletion(namespace, name, uid)
 
+    def observe_outage(self) -> None:
+        """Start the watches anew. An open one outlives its credentials, and a frozen server leaves it open."""
+        for watch in self._watches.values():
+            watch.reconnect()
+
     async def aclose(self) -> None:
         """Stop all watches. The client stays open."""
         watches, self._watches = self._watches, {}
@@ -138,6 +143,7 @@ class Watch:
         self._objects: dict[tuple[str, str], Object] = {}
         self._version = ""
         self._is_current = False
+        self._is_open = False
         self._subscribers: list[asyncio.Queue[Change | IarnetError]] = []
         self._task: asyncio.Task[None] | None = None
 
@@ -187,6 +193,11 @@ class Watch:
         # The requests of the watch have timeouts, and each outcome sets one of these.
         await self._changed.wait_for(lambda: self._is_current or self.failure, None)
         self._raise_failure()
+
+    def reconnect(self) -> None:
+        """Replace an open watch request with a new list and watch."""
+        if self._is_open:
+            self._restart()
 
     async def await_write(self, written: Object) -> None:
         """Wait until the watch has delivered this version of an object, if it concerns the watch."""
@@ -238,7 +249,7 @@ class Watch:
     def _restart(self) -> None:
         if self._task:
             self._task.cancel()
-        self.failure, self._is_current = None, False
+        self.failure, self._is_current, self._is_open = None, False, False
         self._task = asyncio.create_task(self._run(), name=f"watch {self.kind.resource}")
 
     async def _run(self) -> None:
@@ -248,9 +259,12 @@ class Watch:
             try:
                 if must_list:
                     await self._list()
-                must_list = await self._follow()
-            except ResourceVersionExpired:
+                await self._follow()
+                must_list = False
+            except ResourceVersionExpired as error:
                 must_list = True
+                if delay_s >= self._timing.max_retry_s:
+                    self._fail(error)
             except (ProviderRefused, NotFound) as error:
                 self._fail(error)
                 return
@@ -281,8 +295,8 @@ class Watch:
         self._version = version
         self._changed.notify()
 
-    async def _follow(self) -> bool:
-        """Apply the events of one watch request. Return whether the objects must be listed again."""
+    async def _follow(self) -> None:
+        """Apply the events of one watch request, until the server ends it or the connection drops."""
         action = f"watch {self.kind.resource}"
         query = [
             *build_selectors(self._labels, self._fields),
@@ -292,21 +306,24 @@ class Watch:
             ("timeoutSeconds", str(self._timing.renewal_s)),
         ]
         path, timeout_s = self.kind.build_path(self._namespace), self._timing.renewal_s + self._client.timeout_s
-        is_open = False
+        status: Object | None = None
         try:
             async with self._client.stream(path, action=action, query=query, timeout_s=timeout_s) as lines:
-                is_open, self._is_current, self.failure = True, True, None
+                self._is_open, self._is_current, self.failure = True, True, None
                 self._changed.notify()
                 async for line in lines:
                     event = self._client.parse_object(line)
                     if event["type"] == "ERROR":
-                        raise translate_status(event["object"], action=action, provider_id=self._client.provider_id)
+                        status = event["object"]
+                        break
                     self._apply_event(event["type"], event["object"])
         except ProviderUnavailable:
             # Proxies drop idle connections. Only a failure to connect again shows that the cluster is unreachable.
-            if not is_open:
+            if not self._is_open:
                 raise
-        return False
+        self._is_open = False
+        if status is not None:
+            raise translate_status(status, action=action, provider_id=self._client.provider_id)
 
     def _apply_event(self, event_type: str, changed: Object) -> None:
         if _is_older(_get_version(changed), self._version):
@@ -331,7 +348,7 @@ class Watch:
             self._publish(Change("DELETED", deleted, previous))
 
     def _fail(self, error: IarnetError) -> None:
-        self.failure, self._is_current = error, False
+        self.failure, self._is_current, self._is_open = error, False, False
         self._publish(error)
         self._changed.notify()
 

@@ -7,10 +7,11 @@ import asyncio
 import contextlib
 import json
 import socket
+from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, Protocol
 
-from iarnet.errors import NotFound, ProviderUnavailable
+from iarnet.errors import NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.providers.kubernetes.api_errors import translate_connection_error, translate_status
 from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
 
@@ -25,6 +26,8 @@ PAGE_SIZE = 500
 
 _THROTTLED_ATTEMPTS = 4
 _MAX_RETRY_AFTER_S = 5
+# Well above the largest object that etcd stores by default, which is 1.5 MiB.
+_MAX_EVENT_BYTES = 32 * 1024 * 1024
 
 Query = Sequence[tuple[str, str]]
 ConfigurationLoader = Callable[[], Awaitable["Configuration"]]
@@ -38,6 +41,9 @@ class ClientObserver(Protocol):
 
     async def observe_deletion(self, kind: Kind, namespace: str | None, name: str, uid: str) -> None:
         """Handle an accepted deletion."""
+
+    def observe_outage(self) -> None:
+        """Handle a request that got no response, or whose credentials were rejected."""
 
 
 class KubernetesClient:
@@ -62,8 +68,9 @@ class KubernetesClient:
         self.observers: list[ClientObserver] = []
         self._load_configuration = load_configuration
         self._api: ApiClient | None = None
-        self._rejected: list[ApiClient] = []
+        self._users: Counter[ApiClient] = Counter()
         self._connecting = asyncio.Lock()
+        self._closing: set[asyncio.Task[None]] = set()
 
     async def get(self, kind: Kind, namespace: str | None, name: str) -> Object | None:
         """Return an object from the server, or None if it doesn't exist."""
@@ -201,21 +208,53 @@ class KubernetesClient:
         content_type: str = "application/json",
     ) -> Object:
         """Send a request and return its JSON response. `action` completes "Kubernetes could not ..." in errors."""
-        async with self._open(method, path, action, query, body, content_type, self.timeout_s) as response:
-            return self.parse_object(await response.read())
+        try:
+            async with self._open(method, path, action, query, body, content_type, self.timeout_s) as response:
+                return self.parse_object(await response.read())
+        except ProviderUnavailable as error:
+            if error.__cause__:  # There was no response, as opposed to an error status.
+                self._report_outage()
+            raise
 
     @contextlib.asynccontextmanager
     async def stream(
-        self, path: str, *, action: str, query: Query = (), timeout_s: float | None
+        self,
+        path: str,
+        *,
+        action: str,
+        query: Query = (),
+        timeout_s: float | None,
+        max_line_bytes: int = _MAX_EVENT_BYTES,
     ) -> AsyncIterator[AsyncIterator[bytes]]:
         """Send a GET request and yield the lines of its response, without their line feeds, as they arrive.
 
-        `timeout_s` limits the whole stream. The response must begin within the client's timeout in any case.
+        `timeout_s` limits the whole stream. The response must begin within the client's timeout in any case. Lines
+        are truncated to `max_line_bytes`.
         """
         async with self._open("GET", path, action, query, None, "application/json", timeout_s) as response:
             if response.connection and response.connection.transport:
                 _enable_keepalive(response.connection.transport.get_extra_info("socket"))
-            yield self._read_lines(response)
+            yield _read_lines(response, max_line_bytes)
+
+    @contextlib.asynccontextmanager
+    async def open_websocket(
+        self, path: str, *, action: str, query: Query, protocols: Sequence[str]
+    ) -> AsyncIterator["aiohttp.ClientWebSocketResponse"]:
+        """Yield a WebSocket with one of these subprotocols. Leaving the block drops the connection."""
+        for may_retry in (True, False):
+            async with self._use_api() as api, _create_session(api) as session:
+                if websocket := await self._upgrade(api, session, path, query, protocols):
+                    _enable_keepalive(websocket.get_extra_info("socket"))
+                    yield websocket
+                    return
+            # aiohttp discards the body of a refused handshake. The same request without an upgrade executes nothing,
+            # and either fails with the reason or, having reloaded the credentials, only for lack of the upgrade.
+            try:
+                await self.request("GET", path, action=action, query=query)
+            except ProviderRefused as error:
+                if not may_retry or "Upgrade request required" not in error.message:
+                    raise
+        raise translate_status({"code": 400}, action=action, provider_id=self.provider_id)
 
     def parse_object(self, data: bytes) -> Object:
         """Parse a JSON object. Raises `ProviderUnavailable` for anything else, such as a proxy's login page."""
@@ -227,16 +266,28 @@ class KubernetesClient:
             )
         return parsed
 
+    def close_in_background(self, connection: contextlib.AsyncExitStack) -> asyncio.Task[None]:
+        """Start closing a connection for a caller that cannot wait. `aclose` waits for it."""
+        task = asyncio.create_task(connection.aclose())
+        self._closing.add(task)
+        task.add_done_callback(self._closing.discard)
+        return task
+
     async def aclose(self) -> None:
         """Close all connections."""
-        for api in [*self._rejected, *([self._api] if self._api else [])]:
+        await asyncio.gather(*self._closing)
+        apis, self._api = {*self._users, *([self._api] if self._api else [])}, None
+        for api in apis:
             await api.close()
-        self._api, self._rejected = None, []
 
     async def _report_write(self, kind: Kind, written: Object) -> Object:
         for observer in self.observers:
             await observer.observe_write(kind, written)
         return written
+
+    def _report_outage(self) -> None:
+        for observer in self.observers:
+            observer.observe_outage()
 
     @contextlib.asynccontextmanager
     async def _open(
@@ -252,22 +303,24 @@ class KubernetesClient:
         """Yield a successful response. Retry once with reloaded credentials, and a few times if throttled."""
         has_reloaded, attempts = False, 0
         while True:
-            api = await self._connect()
-            with self._translate_errors(api):
-                async with await self._send(api, method, path, query, body, content_type, timeout_s) as response:
-                    if response.status < 300:
-                        yield response
-                        return
-                    status = _parse_status(response.status, await response.read())
+            async with self._use_api() as api:
+                with self._translate_errors(api):
+                    async with await self._send(api, method, path, query, body, content_type, timeout_s) as response:
+                        if response.status < 300:
+                            yield response
+                            return
+                        status = _parse_status(response.status, await response.read())
+                if response.status == 401 and not has_reloaded and self._api is api:
+                    self._api = None
             attempts += 1
-            if response.status == 401:
-                self._discard(api)
             if response.status == 401 and not has_reloaded:
                 has_reloaded = True
             elif response.status == 429 and attempts < _THROTTLED_ATTEMPTS:
                 delay = response.headers.get("Retry-After", "")
                 await asyncio.sleep(min(int(delay) if delay.isdecimal() else 1, _MAX_RETRY_AFTER_S))
             else:
+                if response.status == 401:
+                    self._report_outage()
                 raise translate_status(status, action=action, provider_id=self.provider_id)
 
     async def _send(
@@ -292,14 +345,39 @@ class KubernetesClient:
         response: aiohttp.ClientResponse = result.response
         return response
 
-    async def _read_lines(self, response: "aiohttp.ClientResponse") -> AsyncIterator[bytes]:
-        pending = b""
-        async for chunk in response.content.iter_any():
-            *lines, pending = (pending + chunk).split(b"\n")
-            for line in lines:
-                yield line
-        if pending:
-            yield pending
+    async def _upgrade(
+        self, api: "ApiClient", session: "aiohttp.ClientSession", path: str, query: Query, protocols: Sequence[str]
+    ) -> "aiohttp.ClientWebSocketResponse | None":
+        """Return the WebSocket, or None if the server refuses the handshake."""
+        import aiohttp
+
+        with self._translate_errors(api), contextlib.suppress(aiohttp.WSServerHandshakeError):
+            _, url, headers, _, _ = await api.param_serialize(
+                "GET", path, query_params=list(query), auth_settings=["BearerToken"]
+            )
+            async with asyncio.timeout(self.timeout_s):
+                return await session.ws_connect(
+                    url,
+                    headers=headers,
+                    protocols=protocols,
+                    proxy=api.configuration.proxy,
+                    server_hostname=api.configuration.tls_server_name,
+                )
+        return None
+
+    @contextlib.asynccontextmanager
+    async def _use_api(self) -> AsyncIterator["ApiClient"]:
+        """Yield the current API client. One that has been replaced is closed when its last stream ends."""
+        api = await self._connect()
+        self._users[api] += 1
+        try:
+            yield api
+        finally:
+            self._users[api] -= 1
+            if not self._users[api]:
+                del self._users[api]
+                if api is not self._api:
+                    await api.close()
 
     async def _connect(self) -> "ApiClient":
         async with self._connecting:
@@ -318,12 +396,6 @@ class KubernetesClient:
                     ) from error
                 self._api.user_agent = FIELD_MANAGER
             return self._api
-
-    def _discard(self, api: "ApiClient") -> None:
-        """Make the next request load the credentials again. Streams that use the old ones continue."""
-        if self._api is api:
-            self._api = None
-            self._rejected.append(api)
 
     @contextlib.contextmanager
     def _translate_errors(self, api: "ApiClient") -> Iterator[None]:
@@ -353,6 +425,28 @@ def _import_api_client() -> type["ApiClient"]:
     from kubernetes.aio.client import ApiClient
 
     return ApiClient
+
+
+def _create_session(api: "ApiClient") -> "aiohttp.ClientSession":
+    """Create a session for one WebSocket. The official one cannot close stdin or set the TLS server name."""
+    import aiohttp
+
+    return aiohttp.ClientSession(
+        connector=aiohttp.TCPConnector(ssl=api.rest_client.ssl_context),
+        timeout=aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT_S),
+        trust_env=True,
+    )
+
+
+async def _read_lines(response: "aiohttp.ClientResponse", max_bytes: int) -> AsyncIterator[bytes]:
+    pending = b""
+    async for chunk in response.content.iter_any():
+        *lines, pending = (pending + chunk).split(b"\n")
+        pending = pending[:max_bytes]
+        for line in lines:
+            yield line[:max_bytes]
+    if pending:
+        yield pending
 
 
 def _parse_json(data: bytes) -> Object | None:
