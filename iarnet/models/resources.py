@@ -1,11 +1,16 @@
 """Compute resources and provider capacity."""
 
+from collections.abc import Collection
+from typing import Literal
+
 from pydantic import Field
 
 from iarnet.models.base import Value
 
 MIB = 1024**2
 GIB = 1024**3
+
+ResourceKind = Literal["cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis"]
 
 
 class Resources(Value):
@@ -44,9 +49,40 @@ class ProviderLimits(Value):
         return Resources(**{k: v if limits[k] is None else min(v, limits[k]) for k, v in resources})
 
 
+class MachineCapacity(Value):
+    """One machine of a cluster. An instance must fit on a single machine.
+
+    Attributes:
+        allocatable: What remains after the requests of other workloads. Storage is not tracked per machine.
+        requested: The requests of this node's instances, by `{app}/{component}`.
+    """
+
+    allocatable: Resources
+    requested: dict[str, Resources] = {}
+
+
 class Capacity(Value):
-    """The measured capacity of a provider: `total` = `used` + `available`."""
+    """The measured capacity of a provider: `total` = `used` + `available`.
+
+    Attributes:
+        requested: Set if the platform schedules by requests, so that `used` is their sum and CPU cannot be
+            overcommitted. It is the part of `used` that this node's instances request.
+        machines: The machines of a cluster, if the provider can see them.
+        unknown: The fields of `Resources` that the provider cannot measure. They are zero, and placement leaves them
+            to the platform unless a limit is configured.
+    """
 
     total: Resources
     used: Resources
     available: Resources
+    requested: Resources | None = None
+    machines: tuple[MachineCapacity, ...] = ()
+    unknown: tuple[ResourceKind, ...] = ()
+
+    def release_machines(self, components: Collection[str]) -> "Capacity":
+        """Return the capacity with the requests of components, given as `{app}/{component}`, taken off `machines`."""
+        machines = tuple(
+            each.model_copy(update={"requested": {k: v for k, v in each.requested.items() if k not in components}})
+            for each in self.machines
+        )
+        return self.model_copy(update={"machines": machines}) if machines else self

@@ -250,6 +250,8 @@ class ProviderMonitor:
         self._managed_usage = Resources(
             cpu_millis=sum(u.cpu_millis for u in usage), memory_bytes=sum(u.memory_bytes for u in usage)
         )
+        if not usage and measured.requested is not None:  # a cluster without metrics
+            self._managed_usage = measured.requested
         if self._measure_borrowed:
             self._managed_usage += await self._measure_borrowed(self.provider.info.id)
         self._capacity = limit_capacity(measured, self._managed_usage, self._limits, self._system_reserve)

@@ -2,10 +2,18 @@
 
 Foreign usage is everything not used by managed instances. Those count by their reservation, not their current usage.
 CPU is compressible: it can be overcommitted, and only a configured limit bounds the sum of its reservations.
+A cluster counts requests instead of usage, also for CPU, and each instance must fit on one of its machines.
 """
 
+from collections.abc import Sequence
+
 from iarnet.models.provider import ProviderState
-from iarnet.models.resources import Capacity, ProviderLimits, Resources
+from iarnet.models.resources import Capacity, MachineCapacity, ProviderLimits, Resources
+
+MACHINE_RESOURCES = ("memory_bytes", "gpu_millis", "cpu_millis")
+"""The resources that an instance gets from a single machine of a cluster."""
+
+_UNBOUNDED = 2**62
 
 
 def limit_capacity(
@@ -15,26 +23,74 @@ def limit_capacity(
 
     Foreign usage counts as used only to the extent that it does not fit into the rest of the machine.
     """
-    usable = measured.total.minus(system_reserve)
+    limited = {kind: limit for kind, limit in limits if kind in measured.unknown and limit is not None}
+    usable = measured.total.minus(system_reserve).model_copy(update=limited)
     total = limits.cap(usable)
-    foreign = measured.used.minus(managed_usage).minus(usable.minus(total))
+    foreign = measured.used.minus(measured.requested or managed_usage).minus(usable.minus(total))
     used = foreign + managed_usage
-    return Capacity(total=total, used=used, available=total.minus(used))
+    unknown = tuple(kind for kind in measured.unknown if kind not in limited)
+    return measured.model_copy(
+        update={"total": total, "used": used, "available": total.minus(used), "unknown": unknown}
+    )
 
 
 def allocatable_resources(state: ProviderState) -> Resources:
     """Return the most that the leases on a provider may add up to. CPU is binding only if it has a limit."""
     allocatable = state.capacity.total.minus(state.capacity.used.minus(state.managed_usage))
+    if state.capacity.unknown:
+        allocatable = allocatable.model_copy(update=dict.fromkeys(state.capacity.unknown, _UNBOUNDED))
     cpu_limit = state.limits.cpu_millis
-    return allocatable if cpu_limit is None else allocatable.model_copy(update={"cpu_millis": cpu_limit})
+    if cpu_limit is None or state.capacity.requested is not None:
+        return allocatable
+    return allocatable.model_copy(update={"cpu_millis": cpu_limit})
 
 
 def free_resources(state: ProviderState) -> Resources:
-    """Return the resources that can still be reserved on a provider."""
-    return allocatable_resources(state).minus(state.reserved)
+    """Return the resources that can still be reserved on a provider; zero for those that are unknown."""
+    free, unknown = allocatable_resources(state).minus(state.reserved), state.capacity.unknown
+    return free.model_copy(update=dict.fromkeys(unknown, 0)) if unknown else free
 
 
 def enforced_resources(state: ProviderState) -> tuple[str, ...]:
     """Return the fields of `Resources` that must not be overcommitted on a provider."""
-    incompressible = ("memory_bytes", "storage_bytes", "gpu_millis")
-    return incompressible if state.limits.cpu_millis is None else (*incompressible, "cpu_millis")
+    kinds: tuple[str, ...] = ("memory_bytes", "storage_bytes", "gpu_millis")
+    if state.limits.cpu_millis is not None or state.capacity.requested is not None:
+        kinds += ("cpu_millis",)
+    return tuple(kind for kind in kinds if kind not in state.capacity.unknown)
+
+
+def list_free_per_machine(state: ProviderState) -> list[Resources]:
+    """Return what is free on each machine of a cluster.
+
+    If the instances request more than is reserved, some were removed after the measurement. It is unknown which, so
+    none of them count here; the provider's total still accounts for the others.
+    """
+    machines = state.capacity.machines
+    requested = [sum(machine.requested.values(), Resources()) for machine in machines]
+    if sum(each.memory_bytes for each in requested) > state.reserved.memory_bytes:
+        return [machine.allocatable for machine in machines]
+    return [machine.allocatable.minus(each) for machine, each in zip(machines, requested, strict=True)]
+
+
+def count_fitting_instances(instance: Resources, machines: Sequence[Resources]) -> int:
+    """Return how many instances of one size fit into the free resources of machines."""
+    needs = [(kind, amount) for kind in MACHINE_RESOURCES if (amount := getattr(instance, kind))]
+    return sum(min((getattr(free, k) // amount for k, amount in needs), default=_UNBOUNDED) for free in machines)
+
+
+def add_reservation(state: ProviderState, instances: Sequence[Resources]) -> ProviderState:
+    """Return the state after reserving instances. In a cluster, each takes the emptiest machine on which it fits."""
+    for instance in instances:
+        machines, free = list(state.capacity.machines), list_free_per_machine(state)
+        if fitting := [n for n, each in enumerate(free) if count_fitting_instances(instance, [each])]:
+            index = max(fitting, key=lambda n: free[n].memory_bytes)
+            requested = machines[index].requested
+            planned = {"": requested.get("", Resources()) + instance}
+            machines[index] = machines[index].model_copy(update={"requested": requested | planned})
+            state = _replace_machines(state, machines)
+        state = state.model_copy(update={"reserved": state.reserved + instance})
+    return state
+
+
+def _replace_machines(state: ProviderState, machines: Sequence[MachineCapacity]) -> ProviderState:
+    return state.model_copy(update={"capacity": state.capacity.model_copy(update={"machines": tuple(machines)})})

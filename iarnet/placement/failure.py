@@ -5,8 +5,20 @@ from collections.abc import Collection, Sequence
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
-from iarnet.placement.capacity import enforced_resources, free_resources
-from iarnet.placement.filters import count_fitting_replicas, largest_resource_demand, sum_resources
+from iarnet.models.resources import Resources
+from iarnet.placement.capacity import (
+    MACHINE_RESOURCES,
+    count_fitting_instances,
+    enforced_resources,
+    free_resources,
+    list_free_per_machine,
+)
+from iarnet.placement.filters import (
+    count_fitting_replicas,
+    find_unfitting_demand,
+    largest_resource_demand,
+    sum_resources,
+)
 from iarnet.placement.provider_ranks import Ranking
 
 _NO_PROVIDER_HINT = (
@@ -66,7 +78,7 @@ def _choose_hint(
 def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[ProviderState]) -> str:
     """Return a `KEY=VALUE` override that reduces the demand for the scarce resource."""
     cores = max(state.capacity.total.cpu_millis for state in states)
-    if oversized := next((d for d in group if d.resources.cpu_millis > cores), None):
+    if cores and (oversized := next((d for d in group if d.resources.cpu_millis > cores), None)):
         return f"{oversized.component}.cpu={cores / 1000:g}"
     requested = sum_resources(group)
     lacking = (
@@ -77,7 +89,15 @@ def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[Provide
             for state in states
         )
     )
-    kind = next(lacking, "memory_bytes")
+    kind = next(lacking, "")
+    if not kind and (unfitting := find_unfitting_demand(group, states[0])):
+        free = list_free_per_machine(states[0])
+        kind = min(
+            (k for k in MACHINE_RESOURCES if getattr(unfitting.resources, k)),
+            key=lambda k: count_fitting_instances(Resources(**{k: getattr(unfitting.resources, k)}), free),
+        )
+        return f"{unfitting.component}.{_SMALL_OVERRIDES[kind]}"
+    kind = kind or "memory_bytes"
     biggest, fit = (
         largest_resource_demand(group, kind),
         max(count_fitting_replicas(group, state, kind) for state in states),

@@ -6,7 +6,13 @@ from iarnet.models.image import can_execute
 from iarnet.models.placement import PlacementDemand, ProviderRejection
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import GIB, MIB, Resources
-from iarnet.placement.capacity import enforced_resources, free_resources
+from iarnet.placement.capacity import (
+    MACHINE_RESOURCES,
+    count_fitting_instances,
+    enforced_resources,
+    free_resources,
+    list_free_per_machine,
+)
 
 PlacementFilter = Callable[[Sequence[PlacementDemand], ProviderState], str | None]
 
@@ -104,15 +110,30 @@ def filter_by_trust(demands: Sequence[PlacementDemand], state: ProviderState) ->
 def filter_by_resources(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a provider with too little free memory, storage or GPU, or whose CPU limit would be exceeded.
 
-    Without a limit, CPU is only scored, unless one instance requests more cores than the provider has.
+    Without a limit, CPU is only scored, unless one instance requests more cores than the provider has. A cluster is
+    also rejected if its free resources suffice only in sum.
     """
     cores = state.capacity.total.cpu_millis
     for demand in demands:
-        if demand.resources.cpu_millis > cores:
+        if demand.resources.cpu_millis > cores and "cpu_millis" not in state.capacity.unknown:
             requested = demand.resources.cpu_millis
             return f"{demand.component} requests {requested / 1000:g} cores, provider has {cores / 1000:g}"
     shortages = (_describe_shortage(kind, demands, state) for kind in enforced_resources(state))
-    return "; ".join(filter(None, shortages)) or None
+    return "; ".join(filter(None, shortages)) or _describe_fragmentation(demands, state)
+
+
+def find_unfitting_demand(demands: Sequence[PlacementDemand], state: ProviderState) -> PlacementDemand | None:
+    """Return a demand whose replicas cannot all fit on the machines of a cluster, together with all larger ones.
+
+    This is a necessary condition, not bin packing: it never rejects what the cluster's scheduler could place.
+    """
+    if not (free := list_free_per_machine(state)):
+        return None
+    for demand in demands:
+        needed = sum(other.replicas for other in demands if _is_at_least(other.resources, demand.resources))
+        if demand.replicas and needed > count_fitting_instances(demand.resources, free):
+            return demand
+    return None
 
 
 def sum_resources(demands: Sequence[PlacementDemand]) -> Resources:
@@ -149,6 +170,27 @@ def _describe_shortage(kind: str, demands: Sequence[PlacementDemand], state: Pro
     fitting = count_fitting_replicas(demands, state, kind)
     each = _format_amount(name, getattr(biggest.resources, kind))
     return f"{message}: {fitting} of {biggest.replicas} replicas of {biggest.component} ({each} each) fit"
+
+
+def _describe_fragmentation(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    if (demand := find_unfitting_demand(demands, state)) is None:
+        return None
+    free = list_free_per_machine(state)
+    roomiest = max(free, key=lambda machine: machine.memory_bytes)
+    return (
+        f"no cluster node has room for another replica of {demand.component} ({_format_machine(demand.resources)}): "
+        f"{count_fitting_instances(demand.resources, free)} of that size fit, and the node with the most free memory "
+        f"has {_format_machine(roomiest)}"
+    )
+
+
+def _format_machine(resources: Resources) -> str:
+    amounts = ((kind.partition("_")[0], getattr(resources, kind)) for kind in MACHINE_RESOURCES)
+    return ", ".join(f"{name} {_format_amount(name, value)}" for name, value in amounts if value or name != "gpu")
+
+
+def _is_at_least(resources: Resources, other: Resources) -> bool:
+    return all(getattr(resources, kind) >= getattr(other, kind) for kind in MACHINE_RESOURCES)
 
 
 def _total_demand(demand: PlacementDemand, kind: str) -> int:

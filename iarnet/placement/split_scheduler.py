@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from iarnet.models.placement import PlacementDemand, ProviderAssignment
 from iarnet.models.provider import ProviderInfo, ProviderState
+from iarnet.placement.capacity import add_reservation
 from iarnet.placement.failure import build_placement_error
 from iarnet.placement.filters import find_provider_rejection, sum_resources
 from iarnet.placement.provider_ranks import Ranking, rank_providers
@@ -110,9 +111,8 @@ class SplitScheduler:
         if unit.component not in self._rankings:
             self._rankings |= dict.fromkeys((d.component for d in unit.demands), self._rank([unit]))
         self._chosen[unit] = provider_id
-        state = self._states[provider_id]
-        reserved = state.reserved + sum_resources(unit.demands)
-        self._states[provider_id] = state.model_copy(update={"reserved": reserved})
+        instances = [demand.resources for demand in unit.demands for _ in range(demand.replicas)]
+        self._states[provider_id] = add_reservation(self._states[provider_id], instances)
 
     def _rank(self, units: Sequence[_Unit]) -> Ranking:
         return rank_providers(

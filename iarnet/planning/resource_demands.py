@@ -42,9 +42,10 @@ def without_own_reservations(
     """Return the provider states minus the reservations of the components being placed, so these count only once."""
 
     def subtract_credit(state: ProviderState) -> ProviderState:
-        running = (i for i in actual if i.provider_id == state.info.id and i.component in demands)
+        running = [i for i in actual if i.provider_id == state.info.id and i.component in demands]
         credit = sum((demands[i.component].resources for i in running), start=Resources())
-        return state.model_copy(update={"reserved": state.reserved.minus(credit)})
+        capacity = state.capacity.release_machines({f"{i.app}/{i.component}" for i in running})
+        return state.model_copy(update={"reserved": state.reserved.minus(credit), "capacity": capacity})
 
     return [subtract_credit(state) for state in states]
 

@@ -156,8 +156,8 @@ def _row(document: dict[str, Any]) -> tuple[Any, ...]:
     info, reserved, free = state.info, state.reserved, free_resources(state)
     host = f"{info.host}:{info.port}" if info.port else info.host
     capacity = (
-        format_milli_units(free.cpu_millis),
-        format_size(free.memory_bytes),
+        "unknown" if "cpu_millis" in state.capacity.unknown else format_milli_units(free.cpu_millis),
+        "unknown" if "memory_bytes" in state.capacity.unknown else format_size(free.memory_bytes),
         f"{format_milli_units(reserved.cpu_millis)} cores, {format_size(reserved.memory_bytes)}",
     )
     return (info.id, info.type, colorize_status(state.status), host, *capacity, state.health.problem)

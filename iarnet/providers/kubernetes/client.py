@@ -185,13 +185,14 @@ class KubernetesClient:
                 action=_describe("delete", kind, namespace, name),
             )
         except NotFound:
-            result = None
+            existed = False
         else:
+            existed = True
             # Depending on the kind, the response is the object or a Status.
             uid = (result.get("details") or result.get("metadata") or {}).get("uid", uid)
         for observer in self.observers:
             await observer.observe_deletion(kind, namespace, name, uid)
-        return result is not None
+        return existed
 
     async def get_version(self) -> str:
         """Return the API server's version, such as `v1.34.3`."""
@@ -278,7 +279,7 @@ class KubernetesClient:
         await asyncio.gather(*self._closing)
         apis, self._api = {*self._users, *([self._api] if self._api else [])}, None
         for api in apis:
-            await api.close()
+            await api.rest_client.close()
 
     async def _report_write(self, kind: Kind, written: Object) -> Object:
         for observer in self.observers:
@@ -377,7 +378,7 @@ class KubernetesClient:
             if not self._users[api]:
                 del self._users[api]
                 if api is not self._api:
-                    await api.close()
+                    await api.rest_client.close()
 
     async def _connect(self) -> "ApiClient":
         async with self._connecting:

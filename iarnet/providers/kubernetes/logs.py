@@ -21,8 +21,8 @@ async def stream_logs(
 ) -> AsyncGenerator[LogLine, None]:
     """Stream a pod's log lines, oldest first, attributed to `instance`.
 
-    The lines of a restarted container are preceded by those of its previous run, which show why it crashed. Kubernetes
-    keeps no earlier runs, and merges stdout and stderr. Following ends when the current run does.
+    The lines of a restarted container are preceded by those of its previous run, which show why it crashed.
+    Kubernetes keeps no earlier runs, and merges stdout and stderr. Following ends when the current run does.
 
     Raises:
         NotFound: The pod no longer exists.

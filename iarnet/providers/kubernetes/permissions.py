@@ -52,6 +52,7 @@ RULES = (
     Rule("policy", "poddisruptionbudgets", _MANAGE),
     Rule("networking.k8s.io", "networkpolicies", _MANAGE),
     Rule("networking.k8s.io", "ingresses", _MANAGE),
+    Rule("", "resourcequotas", ("list", "watch"), feature="the quota of the namespace"),
     Rule("metrics.k8s.io", "pods", ("list",), feature="resource usage"),
     Rule("", "nodes", _READ, is_cluster_wide=True, feature="the capacity of cluster nodes"),
     Rule("", "pods", ("list", "watch"), is_cluster_wide=True, feature="the requests of other workloads"),
