@@ -20,7 +20,7 @@ from iarnet.gateway.base import Gateways
 from iarnet.models.activity_io import OperationInput
 from iarnet.models.app import AppEvent
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
-from iarnet.models.traffic import Service
+from iarnet.models.traffic import PENDING_ADDRESS, Service
 from iarnet.monitoring.expected_events import EXPECTED_DEPLOY_EVENTS, EXPECTED_REMOVE_EVENTS, ExpectEvents
 from iarnet.providers.base import ImageSource, Provider, Providers
 from iarnet.providers.capabilities import (
@@ -235,6 +235,9 @@ async def _build_services(provider: Provider, op_input: OperationInput) -> list[
     app, ports, network_size = op_input.app, op_input.operation.serves, op_input.operation.network_size
     if not ports:
         return []
+    if provider.info.capabilities.native_services:
+        pending = {"app": app, "provider_id": provider.info.id, "address": PENDING_ADDRESS, "subnet": PENDING_ADDRESS}
+        return [Service(**dict(port), **pending) for port in ports]
     address_count = max(port.address_index for port in ports) + 1
     network = await require_app_networks(provider).ensure_network(app, address_count, network_size)
     location = {"app": app, "provider_id": provider.info.id, "subnet": network.subnet, "bridge": network.bridge}

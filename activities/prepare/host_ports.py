@@ -102,6 +102,9 @@ class HostPortAllocator:
         async def is_usable(port: int) -> bool:
             host_port = (port, transport)
             holder = claims.get(host_port)
+            twin = claims.get((port, "udp" if transport == "tcp" else "tcp"))
+            if twin and provider.info.capabilities.native_services and not _is_same_component(twin, app, key):
+                return False  # a node port belongs to one Service, for both transports
             transferable = port == wanted and holder is not None and holder[0] == app and holder[1] in released_keys
             owned = holder == (app, key) or transferable
             if owned and host_port in bound_by_app:
@@ -132,6 +135,10 @@ class HostPortAllocator:
             where=key,
             hint="Widen docker.publish_ports, or stop another application.",
         )
+
+
+def _is_same_component(holder: tuple[str, str], app: str, key: str) -> bool:
+    return holder[0] == app and holder[1].partition("/")[0] == key.partition("/")[0]
 
 
 def _range_warning(name: str, wanted: int, port: int, allowed: range) -> str:

@@ -21,6 +21,7 @@ from iarnet.models.lease import HostPort
 from iarnet.models.placement import Placement
 from iarnet.models.plan import WARNING_PREFIX, KeptInstance, Operation
 from iarnet.models.provider import NetworkingKind, ProviderCapabilities
+from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.planning.desired_state import build_instance_specs
 from iarnet.planning.gateway_ports import (
     GatewayPortsDiff,
@@ -29,12 +30,20 @@ from iarnet.planning.gateway_ports import (
     find_components_with_stale_addresses,
     find_gateway_obstacle,
 )
+from iarnet.planning.native_ports import (
+    adapt_published_ports,
+    assign_load_balancer_ports,
+    assign_native_ports,
+    check_native_names,
+    describe_port_changes,
+    reject_proxy_features,
+)
 from iarnet.planning.network_size import assign_network_sizes
 from iarnet.planning.publish_policy import data_exposure_warnings
 from iarnet.planning.remote_names import check_remote_names
 from iarnet.planning.route_resolution import broken_route_notes
 from iarnet.providers.base import Providers
-from iarnet.providers.capabilities import require_host_ports
+from iarnet.providers.capabilities import require_host_ports, require_native_services
 
 HostPortsByProvider = Mapping[str, Mapping[str, int]]
 """The host port for each ledger key, by provider ID."""
@@ -51,6 +60,7 @@ class NetworkingRequest:
         dry_run: Choose host ports without claiming them.
         controller_ids: This node's own providers, which may publish the ports of components that run elsewhere.
         entry_providers: The provider whose host is each component's address. The planner sets it.
+        public_hosts: The host of published ports on each provider that has native services. The planner sets it.
     """
 
     revision: Revision
@@ -64,6 +74,7 @@ class NetworkingRequest:
     rolling_back: bool = False
     controller_ids: Sequence[str] = ()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
+    public_hosts: Mapping[str, str] = field(default_factory=dict)
 
     @cached_property
     def components_by_provider(self) -> dict[str, set[str]]:
@@ -115,6 +126,10 @@ class NetworkingRequest:
         entry = self.entry_providers.get(component.name, provider_id) if component.name in served else provider_id
         info = self.snapshot.states[entry].info
         host = "localhost" if info.origin == "internal" else info.host
+        if entry in self.public_hosts:
+            host = self.public_hosts[entry] or info.host
+        if host == PENDING_PUBLIC_HOST and entry != provider_id:
+            entry, host = provider_id, self.snapshot.states[provider_id].info.host  # only its provider can insert it
         specs = build_instance_specs(
             self.revision, component, host_ports[entry], self.owner, self.epoch, served, self.public_urls, host
         )
@@ -123,11 +138,15 @@ class NetworkingRequest:
 
 @dataclass(frozen=True)
 class ProviderNetworkPlan:
-    """The specs of the instances that a change wants on one provider, its gateway's ports, and notes for the user."""
+    """The specs of the instances that a change wants on one provider, its gateway's ports, and notes for the user.
+
+    `stale_components` must be replaced for a reason that is specific to the kind of networking.
+    """
 
     specs: tuple[InstanceSpec, ...]
     ports: GatewayPortsDiff
     notes: tuple[str, ...] = ()
+    stale_components: Collection[str] = ()
 
 
 class Networking(Protocol):
@@ -201,9 +220,11 @@ class NetworkPlanner:
 
     def __init__(self, providers: Providers, ports: HostPortAllocator, is_reachable: IsReachable) -> None:
         self._is_reachable = is_reachable
+        self._native = NativeNetworking(providers, ports)
         self._strategies: dict[NetworkingKind, Networking] = {
             "gateway": GatewayNetworking(providers, ports),
             "direct": DirectNetworking(providers, ports),
+            "native": self._native,
         }
 
     async def plan(self, request: NetworkingRequest) -> NetworkPlan:
@@ -233,6 +254,7 @@ class NetworkPlanner:
 
     async def _plan(self, request: NetworkingRequest) -> NetworkPlan:
         _require_tunnels(request)
+        request = replace(request, public_hosts=await self._native.find_public_hosts(request))
         strategies = {
             id: self._strategies[request.get_capabilities(id).networking] for id in request.components_by_provider
         }
@@ -242,7 +264,7 @@ class NetworkPlanner:
             host_ports[id], port_notes = await strategy.allocate_ports(request, id)
             notes += port_notes
         plans = {id: await strategy.plan(request, id, host_ports) for id, strategy in strategies.items()}
-        stale: set[str] = set()
+        stale = {name for plan in plans.values() for name in plan.stale_components}
         notes += [note for plan in plans.values() for note in plan.notes]
         for id, plan in plans.items():
             running = _list_running_specs(request.snapshot, id)
@@ -390,13 +412,100 @@ class DirectNetworking(_HostNetworking):
         return [c for c in placed if request.rolling_back and _runs_proxied(request, provider_id, c, host_ports)]
 
 
+class NativeNetworking:
+    """The platform's own services resolve names, balance connections and publish ports (decision 0121)."""
+
+    def __init__(self, providers: Providers, ports: HostPortAllocator) -> None:
+        self._providers = providers
+        self._ports = ports
+
+    async def find_public_hosts(self, request: NetworkingRequest) -> dict[str, str]:
+        """Return the host of published ports on each of the request's providers that have native services."""
+        hosts = {}
+        for id in (id for id in request.components_by_provider if request.get_capabilities(id).native_services):
+            if id in request.snapshot.active:
+                hosts[id] = await require_native_services(self._providers.get(id)).get_public_host()
+            elif request.get_capabilities(id).host_port_range:
+                known = (s.public_host for s in request.snapshot.services if s.provider_id == id)
+                hosts[id] = next(filter(None, known), "")
+            else:
+                hosts[id] = PENDING_PUBLIC_HOST
+        return hosts
+
+    async def allocate_ports(self, request: NetworkingRequest, provider_id: str) -> tuple[dict[str, int], list[str]]:
+        """Claim node ports, or choose the ports of load balancers, which need no claim."""
+        app, snapshot = request.revision.app, request.snapshot
+        port_range = request.get_capabilities(provider_id).host_port_range
+        requested = self._list_published(request, provider_id)
+        reject_proxy_features(app, provider_id, requested, snapshot.routes)
+        adapted = [adapt_published_ports(c, provider_id, port_range, f"{request.owner}/{app}") for c in requested]
+        if not port_range:
+            chosen = assign_load_balancer_ports(adapted)
+        elif provider_id in snapshot.active:
+            provider, bound = self._providers.get(provider_id), snapshot.host_ports(provider_id)
+            untouched = snapshot.untouched_components(request.scope)
+            chosen, _ = await self._ports.allocate(app, adapted, provider, bound, request.dry_run, untouched)
+        else:
+            claims = await self._ports.list_claims(app)
+            return {key: port for (holder, key), (port, _) in claims.items() if holder == provider_id}, []
+        notes = [*describe_port_changes(requested, chosen), *data_exposure_warnings(adapted, chosen)]
+        if chosen and not request.public_hosts[provider_id]:
+            notes.append(
+                f"{WARNING_PREFIX}the addresses of the nodes of {provider_id} are unknown, so published ports are "
+                "shown with that of its API server; set the provider's `node_address`"
+            )
+        return chosen, notes
+
+    async def plan(
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
+    ) -> ProviderNetworkPlan:
+        """Serve all components that have ports, including those on other providers, and build the local specs."""
+        revision, snapshot = request.revision, request.snapshot
+        before, running = snapshot.served_ports(provider_id), _list_running_specs(snapshot, provider_id)
+        placed, local = self._list_published(request, provider_id), request.components_by_provider[provider_id]
+        handled = {
+            *local,
+            *(c.name for c in placed),
+            *(p.component for p in before if not request.includes(p.component)),
+        }
+        remote = [c for c in revision.components if request.is_split and c.name not in handled]
+        resolved = {index for spec in running for index in spec.gateway_hosts.values()}
+        ports = assign_native_ports([*placed, *remote], host_ports[provider_id], before, resolved)
+        after = (*(port for port in before if not request.includes(port.component)), *ports)
+        served = {port.component: port.address_index for port in after}
+        stale, warnings = self._check_names(request, provider_id, served, running)
+        is_shared = request.get_capabilities(provider_id).host_port_range is not None
+        imported = frozenset({c.name for c in (*placed, *remote)} - local)
+        return ProviderNetworkPlan(
+            specs=tuple(spec for c in placed for spec in request.build_specs(provider_id, c, host_ports, served)),
+            ports=GatewayPortsDiff(before, after, imported=imported, shares_host_ports=is_shared),
+            notes=tuple(warnings),
+            stale_components=stale,
+        )
+
+    def _list_published(self, request: NetworkingRequest, provider_id: str) -> list[Component]:
+        """Return the change's components that are placed here or have their entry here."""
+        placed = request.placement.list_components(provider_id)
+        forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
+        return [c for c in request.revision.components if c.name in placed or c.name in forwarded]
+
+    def _check_names(
+        self, request: NetworkingRequest, provider_id: str, served: Collection[str], running: Sequence[InstanceSpec]
+    ) -> tuple[set[str], list[str]]:
+        if provider_id not in request.snapshot.active:
+            return set(), []
+        revision, services = request.revision, require_native_services(self._providers.get(provider_id))
+        in_dns = {c.name for c in revision.components if services.resolves_name(revision.app, c.name)}
+        return check_native_names(revision, served, in_dns, running, request.scope)
+
+
 def _require_tunnels(request: NetworkingRequest) -> None:
     if not request.is_split:
         return
     # The capabilities of an unreachable provider are unknown, and the change does not touch it.
     for provider_id in sorted(request.components_by_provider.keys() & request.snapshot.active):
         capabilities = request.get_capabilities(provider_id)
-        if not (capabilities.gateway and capabilities.tunnels):
+        if capabilities.networking == "direct" or not capabilities.tunnels:
             raise _split_error(request, provider_id, "it cannot exchange traffic with other providers")
 
 

@@ -279,7 +279,7 @@ def _gateway_addresses(records: AppRecords, own: tuple[Instance, ...]) -> list[_
     running = {(i.component, i.provider_id) for i in own if i.state == "running"}
     entries = {(component, records.entry_providers.get(component)) for component, _ in running}
     return [
-        _build_url(records.hosts.get(s.provider_id), s.host_ip, s.host_port, s.protocol)
+        _build_url(s.public_host or records.hosts.get(s.provider_id), s.host_ip, s.host_port, s.protocol)
         for s in select_published_services(records.services, own, records.entry_providers)
         if s.host_port and (s.component, s.provider_id) in running | entries
     ]

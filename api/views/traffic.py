@@ -180,7 +180,7 @@ def _derived_route_view(
 
 
 def _service_addresses(service: Service, hosts: Mapping[str, str]) -> dict[str, object]:
-    host = service.host_ip or hosts.get(service.provider_id) or "localhost"
+    host = service.host_ip or service.public_host or hosts.get(service.provider_id) or "localhost"
     return {
         "protocol": service.protocol,
         "provider_id": service.provider_id,

@@ -13,6 +13,8 @@ PortProtocol = Literal["http", "grpc", "websocket", "tcp", "udp"]
 HTTP_PROTOCOLS: tuple[PortProtocol, ...] = ("http", "grpc", "websocket")
 """Protocols that are routed per request. All others are routed per connection."""
 
+PENDING_ADDRESS = "0.0.0.0"
+"""The address of a service until its platform has assigned one."""
 PENDING_PUBLIC_HOST = "load-balancer.invalid"
 """Stands in an instance's spec for the address of a load balancer, which its provider inserts at deployment."""
 

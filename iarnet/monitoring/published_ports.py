@@ -189,10 +189,12 @@ async def _can_connect(host: str, port: int) -> bool:
 def _list_ports(
     instances: Sequence[Instance], services: Iterable[Service], providers: Mapping[str, ProviderInfo], local_host: str
 ) -> list[PublishedPort]:
-    def locate(component: str, provider_id: str, scheme: str, host_ip: str | None, port: int) -> PublishedPort:
+    def locate(
+        component: str, provider_id: str, scheme: str, host_ip: str | None, port: int, public_host: str = ""
+    ) -> PublishedPort:
         provider = providers.get(provider_id)
         host = provider.host if provider and provider.origin != "internal" else local_host
-        return PublishedPort(component, provider, scheme, host_ip or host, host_ip, port)
+        return PublishedPort(component, provider, scheme, host_ip or public_host or host, host_ip, port)
 
     components = {instance.component for instance in instances}
     direct = [
@@ -203,7 +205,12 @@ def _list_ports(
     ]
     served = [
         locate(
-            s.component, s.provider_id, "http" if s.protocol in HTTP_PROTOCOLS else s.protocol, s.host_ip, s.host_port
+            s.component,
+            s.provider_id,
+            "http" if s.protocol in HTTP_PROTOCOLS else s.protocol,
+            s.host_ip,
+            s.host_port,
+            s.public_host,
         )
         for s in services
         if s.host_port and s.component in components

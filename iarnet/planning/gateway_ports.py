@@ -23,13 +23,15 @@ class GatewayPortsDiff:
     """The ports that one provider's gateway serves before and after a change.
 
     `admits` names instances that the change keeps but that still have to be admitted to traffic. `imported` names
-    the components in `after` that run only on other providers.
+    the components in `after` that run only on other providers. Without `shares_host_ports`, each component has host
+    ports of its own, so none is ever handed over.
     """
 
     before: tuple[ServedPort, ...] = ()
     after: tuple[ServedPort, ...] = ()
     admits: tuple[str, ...] = ()
     imported: frozenset[str] = frozenset()
+    shares_host_ports: bool = True
 
 
 def assign_gateway_ports(
@@ -134,7 +136,13 @@ class _ListenerPlanner:
         self._listeners = port_diff.before
         self._last: tuple[str, ...] = ()
         local = [op for op in plan if op.provider_id == provider_id]
-        self._handover = PortHandover(port_diff.before, _keep_departing_host_ports(port_diff, local), local, actual)
+        self._handover = PortHandover(
+            port_diff.before,
+            _keep_departing_host_ports(port_diff, local),
+            local,
+            actual,
+            is_shared=port_diff.shares_host_ports,
+        )
 
     def plan(self) -> list[Operation]:
         self._open()

@@ -19,7 +19,8 @@ OptionalHostPort = tuple[int | None, str]
 class PortHandover:
     """Computes the gateway's listeners at each stage of a change that moves host ports.
 
-    `before` and `after` are the served ports. `operations` and `actual` must be limited to one provider.
+    `before` and `after` are the served ports. `operations` and `actual` must be limited to one provider. Unless
+    `is_shared`, components don't compete for host ports.
     """
 
     def __init__(
@@ -28,6 +29,8 @@ class PortHandover:
         after: Sequence[ServedPort],
         operations: Sequence[Operation],
         actual: Sequence[Instance],
+        *,
+        is_shared: bool = True,
     ) -> None:
         self._before = {_service_key(port): port for port in before}
         self._after = {_service_key(port): port for port in after}
@@ -45,8 +48,8 @@ class PortHandover:
             if op.kind == "deploy" and op.spec
             for host_port in _bound_host_ports(op.spec)
         }
-        self._old_holders = {_host_port(port): _service_key(port) for port in before if port.host_port}
-        self._new_holders = {_host_port(port): _service_key(port) for port in after if port.host_port}
+        self._old_holders = {_host_port(port): _service_key(port) for port in before if port.host_port and is_shared}
+        self._new_holders = {_host_port(port): _service_key(port) for port in after if port.host_port and is_shared}
 
     def initial_listeners(self) -> tuple[ServedPort, ...]:
         """Return the old and new listeners together. Contested host ports stay with their current holder."""

@@ -329,7 +329,7 @@ class NativeServices(Protocol):
         ...
 
     async def get_public_host(self) -> str:
-        """Return the host of published ports, or `PENDING_PUBLIC_HOST` if each component gets a load balancer."""
+        """Return the host of published ports, "" if it is unknown, or `PENDING_PUBLIC_HOST` for load balancers."""
         ...
 
 

@@ -1,8 +1,8 @@
-"""Gateways on remote Docker engines: one per engine that supports it, started with its first service."""
+"""Gateways of clusters, and of the remote Docker engines that support one, started with their first service."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -43,7 +43,7 @@ class _RemoteGateway:
 
 
 class RemoteGateways:
-    """Manages the gateways of the remote engines that are attached to this node."""
+    """Manages the gateways of the remote engines and clusters that are attached to this node."""
 
     def __init__(
         self, settings: Settings, store: Store, secrets: SecretStore, mesh: GatewayMesh | None = None
@@ -53,10 +53,12 @@ class RemoteGateways:
         self._store = store
         self._secrets = secrets
         self._remotes: dict[str, _RemoteGateway] = {}
+        self._clusters: dict[str, tuple[Gateway, AsyncExitStack]] = {}
 
     def list_gateways(self) -> Mapping[str, Gateway]:
         """Return the current gateways by provider ID."""
-        return {id: remote.gateway for id, remote in self._remotes.items()}
+        clusters = {id: gateway for id, (gateway, _) in self._clusters.items()}
+        return clusters | {id: remote.gateway for id, remote in self._remotes.items()}
 
     async def attach(self, provider: Provider, images: ImageSource, timeout_s: float) -> None:
         """Take over a provider's gateway, if it supports one.
@@ -64,6 +66,8 @@ class RemoteGateways:
         A missing base image is transferred in the background; this call waits up to `timeout_s` seconds for that.
         """
         id = provider.info.id
+        if provider.info.type == "kubernetes":
+            await self._attach_cluster(provider)
         if not isinstance(provider, DockerProvider) or not (container := provider.gateway_container):
             return
         if container.retired and not await self._is_still_serving(id, container):
@@ -77,6 +81,7 @@ class RemoteGateways:
 
     async def remove(self, provider_id: str) -> None:
         """Delete a provider's services, and remove its gateway container if the engine is reachable."""
+        await self._detach_cluster(provider_id)
         traffic = self._store.traffic
         for app in {service.app for service in await traffic.list_services(provider_id=provider_id)}:
             await traffic.set_services(app, provider_id, ())
@@ -88,12 +93,23 @@ class RemoteGateways:
 
     async def detach(self, provider_id: str) -> None:
         """Stop managing a provider's gateway. It keeps serving traffic until the next `attach` takes it over."""
+        await self._detach_cluster(provider_id)
         if remote := self._remotes.pop(provider_id, None):
             await _close(remote)
 
     async def aclose(self) -> None:
         """Stop managing all gateways. They keep serving traffic."""
-        await asyncio.gather(*map(_close, self._remotes.values()))
+        await asyncio.gather(*map(_close, self._remotes.values()), *map(self._detach_cluster, [*self._clusters]))
+
+    async def _attach_cluster(self, provider: Provider) -> None:
+        await self._detach_cluster(provider.info.id)
+        open_gateway, stack = await asyncio.to_thread(_import_cluster_gateway), AsyncExitStack()
+        gateway = await stack.enter_async_context(open_gateway(provider, self._store, self._secrets))
+        self._clusters[provider.info.id] = (gateway, stack)
+
+    async def _detach_cluster(self, provider_id: str) -> None:
+        if attached := self._clusters.pop(provider_id, None):
+            await attached[1].aclose()
 
     async def _is_used(self, provider_id: str) -> bool:
         return await self._store.traffic.is_gateway_used(provider_id)
@@ -116,6 +132,12 @@ class RemoteGateways:
         return await start_envoy(
             stack, self._settings, self._store, self._secrets, provider_id, container, self._mesh, host
         )
+
+
+def _import_cluster_gateway() -> Callable[[Provider, Store, SecretStore], AbstractAsyncContextManager[Gateway]]:
+    from workers.wiring.cluster_gateway import open_cluster_gateway
+
+    return open_cluster_gateway
 
 
 def _import_remote_envoy() -> Callable[

@@ -1,6 +1,6 @@
 """Names and labels of Kubernetes objects. No other module derives them.
 
-A name is a readable prefix and a hash. The hash covers the owner, so installations that share a cluster don't collide,
+A name is a readable prefix and a hash. The hash covers the owner, so installations in one cluster don't collide,
 and it keeps names distinct after they are shortened to a DNS label.
 """
 
@@ -19,6 +19,8 @@ NAME_LABEL = "iarnet.name"
 """Selects the objects of one instance. Its value is shortened if necessary; `NAME_ANNOTATION` has the full name."""
 REVISION_LABEL = "iarnet.revision"
 REPLICA_LABEL = "iarnet.replica"
+TRAFFIC_LABEL = "iarnet.traffic"
+"""On the objects that carry an application's traffic, the ID of the provider whose gateway manages them."""
 ADDRESS_INDEX_LABEL = "iarnet.address-index"
 """On a component's Service, the index by which `InstanceSpec.gateway_hosts` refers to its cluster IP."""
 GATEWAY_LABEL = "iarnet.gateway"

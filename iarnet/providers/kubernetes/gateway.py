@@ -1,0 +1,382 @@
+"""The gateway of a cluster, which has no proxy: Services and Ingresses carry the traffic (decision 0121)."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+
+import structlog
+
+from iarnet.errors import GatewayError, GatewayRefused, GatewayUnavailable, IarnetError
+from iarnet.models.domains import Domain
+from iarnet.models.instance import Instance, InstanceSpec
+from iarnet.models.traffic import (
+    PENDING_ADDRESS,
+    CircuitBreakerStatus,
+    Endpoint,
+    EndpointLoad,
+    Service,
+    ServiceTraffic,
+)
+from iarnet.models.tunnels import TunnelGateway
+from iarnet.providers.base import SecretReader
+from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command
+from iarnet.providers.kubernetes.kinds import Object
+from iarnet.providers.kubernetes.namespaces import ensure_namespace
+from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
+from iarnet.providers.kubernetes.services import find_node_address
+from iarnet.providers.kubernetes.traffic_manifests import Backend, TrafficManifests, find_domain_service
+from iarnet.providers.kubernetes.traffic_objects import TrafficObjects, watch_traffic_objects
+from iarnet.store.base import Store
+
+LOAD_BALANCER_TIMEOUT_S = 100.0
+"""Less than the timeout of the activity that waits."""
+
+_RETRY_DELAY_S = 2.0
+_RECHECK_INTERVAL_S = 60.0
+
+SelectBackends = Callable[[str], Awaitable[Mapping[str, Backend]]]
+"""Returns the components of an application whose traffic goes to other pods than their own, by name."""
+
+log = structlog.get_logger(__name__)
+
+
+class KubernetesGateway:
+    """A `Gateway` that derives a cluster's traffic objects from the stored services, instances and domains.
+
+    Kubernetes adds a pod to its Services while it is ready and not terminating, so endpoints are only recorded.
+
+    Attributes:
+        select_backends: If set, it is asked whenever an application is applied.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        store: Store,
+        secrets: SecretReader,
+        *,
+        load_balancer_timeout_s: float = LOAD_BALANCER_TIMEOUT_S,
+    ) -> None:
+        self.select_backends: SelectBackends | None = None
+        self._cluster = cluster
+        self._store = store
+        self._secrets = secrets
+        self._load_balancer_timeout_s = load_balancer_timeout_s
+        self._provider_id = cluster.provider_id
+        self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._leaving: dict[str, set[str]] = {}
+        self._errors: dict[str, dict[str, str]] = {}
+        self._domain_errors: dict[str, dict[str, str]] = {}
+        self._version: int | None = None
+        self._is_used = asyncio.Event()
+
+    async def serve(self, app: str, provider_id: str, services: Sequence[Service]) -> None:
+        """Store and apply the app's services, and wait for their load balancers.
+
+        The cluster assigns the services' addresses. A refusal restores the previous services.
+        """
+        if provider_id != self._provider_id:
+            return
+        async with self._locks[app]:
+            before = await self._list_services(app)
+            endpoints = await self._store.traffic.list_endpoints(app, provider_id)
+            known = {service.component: service.address for service in before}
+            wanted = [_with_address(service, known.get(service.component, PENDING_ADDRESS)) for service in services]
+            await self._store.traffic.set_services(app, provider_id, wanted)
+            try:
+                await self._apply(app, await_load_balancers=True)
+            except GatewayRefused:
+                await self._store.traffic.set_services(app, provider_id, before)
+                for endpoint in endpoints:
+                    await self._store.traffic.put_endpoint(endpoint)
+                with suppress(GatewayError):
+                    await self._apply(app)
+                raise
+
+    async def admit_endpoint(self, instance: Instance) -> None:
+        """Record a ready instance, and apply what depends on instances: disruption budgets and headless Services."""
+        if instance.provider_id != self._provider_id:
+            return
+        async with self._locks[instance.app]:
+            self._leaving.get(instance.app, set()).discard(instance.name)
+            if any(service.component == instance.component for service in await self._list_services(instance.app)):
+                fields = instance.model_dump(include={"app", "component", "provider_id", "revision"})
+                address = instance.address or PENDING_ADDRESS
+                await self._store.traffic.put_endpoint(Endpoint(**fields, instance=instance.name, address=address))
+            await self._apply(instance.app)
+
+    async def suspend_endpoint(self, instance: str) -> None:
+        """Do nothing: a pod that fails its readiness probe has already left its Services."""
+
+    async def drain_endpoint(self, instance: str, within_s: float, *, hold: bool = False) -> None:
+        """Delete the instance's endpoint. Its pod drains when it is deleted, and Services cannot hold requests."""
+        await self._store.traffic.delete_endpoint(instance, self._provider_id)
+        for row in await self._store.instances.list(provider_id=self._provider_id, names=[instance]):
+            self._leaving.setdefault(row.app, set()).add(instance)
+            with suppress(GatewayRefused):  # a refused object must not prevent a removal
+                await self.apply(row.app)
+
+    async def describe_tunnel(self, app: str = "") -> TunnelGateway:
+        """Raise `GatewayRefused`: Services have no tunnels."""
+        raise GatewayRefused(
+            "The Services of a cluster cannot exchange traffic with other providers.",
+            where=self._provider_id,
+            hint="Run all components on one provider.",
+        )
+
+    async def endpoint_loads(self, app: str = "", component: str = "") -> list[EndpointLoad]:
+        """Return no loads: Services count nothing."""
+        return []
+
+    async def service_bind_errors(self, app: str = "") -> dict[str, str]:
+        """Return why services are not applied as stored, by service name."""
+        return {
+            name: text for each, found in self._errors.items() if app in ("", each) for name, text in found.items()
+        }
+
+    async def ingress_bind_errors(self) -> dict[int, str]:
+        """Return no errors: the HTTP and HTTPS ports belong to the cluster's Ingress controller."""
+        return {}
+
+    async def domain_errors(self) -> dict[str, str]:
+        """Return why each affected domain has no Ingress, or "" if it only waits for its certificate."""
+        return {host: text for found in self._domain_errors.values() for host, text in found.items()}
+
+    async def circuit_breakers(self, app: str = "") -> list[CircuitBreakerStatus]:
+        """Return no circuit breakers: planning refuses them."""
+        return []
+
+    async def health_check_results(self) -> dict[str, bool]:
+        """Return no results: the kubelet runs the probes."""
+        return {}
+
+    async def traffic_stats(self, app: str = "") -> list[ServiceTraffic]:
+        """Return no statistics: Services count nothing."""
+        return []
+
+    async def refresh(self, app: str = "", within_s: float = 10.0) -> None:
+        """Apply an app's stored configuration, or that of all apps if anything was stored since the last time.
+
+        Raises:
+            GatewayRefused: The app has a route, an external endpoint, a weight or a new domain that Services and
+                Ingresses cannot implement.
+        """
+        with self._translate_errors():
+            async with asyncio.timeout(within_s):
+                await (self._refresh_app(app) if app else self._refresh_all())
+
+    async def apply(self, app: str) -> None:
+        """Make an app's objects match the store and `select_backends`. This costs no request if they already do."""
+        async with self._locks[app]:
+            await self._apply(app)
+
+    async def run(self) -> None:
+        """Restore the objects that others change or delete, until canceled. An unused cluster is not watched."""
+        applied: dict[str, object] = {}
+        while True:
+            try:
+                if not (stored := await self._list_apps()):
+                    await self._is_used.wait()
+                objects = await watch_traffic_objects(self._cluster)
+                versions = objects.list_versions()
+                apps = sorted({*stored, *versions, *applied})
+                await self._apply_all([app for app in apps if applied.get(app, ()) != versions.get(app)])
+                applied = {app: versions.get(app) for app in {*stored, *versions}}
+                if not await self._await_change(objects, versions):
+                    applied = {}  # the node behind the published address may be gone
+            except IarnetError as error:
+                log.debug("traffic objects not checked", provider=self._provider_id, problem=error.message)
+                await asyncio.sleep(_RETRY_DELAY_S if error.retryable else _RECHECK_INTERVAL_S)
+
+    async def _await_change(self, objects: TrafficObjects, versions: object) -> bool:
+        try:
+            await self._cluster.cache.wait_for(
+                lambda: objects.list_versions() != versions, timeout_s=_RECHECK_INTERVAL_S
+            )
+        except TimeoutError:
+            return False
+        return True
+
+    async def _refresh_app(self, app: str) -> None:
+        if await self._list_services(app):
+            await self._reject_proxy_features(app)
+        async with self._locks[app]:
+            known = self._domain_errors.get(app, {})
+            refusals = await self._apply(app)
+        for host, refusal in refusals.items():
+            if not known.get(host):
+                raise refusal
+
+    async def _refresh_all(self) -> None:
+        if (version := await self._store.traffic.get_version()) != self._version:
+            await self._apply_all(sorted(await self._list_apps()))
+            self._version = version
+
+    async def _apply_all(self, apps: Sequence[str]) -> None:
+        for app in apps:
+            with suppress(GatewayRefused):  # reported by `service_bind_errors`
+                await self.apply(app)
+
+    async def _reject_proxy_features(self, app: str) -> None:
+        endpoints = await self._store.traffic.list_endpoints(app, self._provider_id)
+        features = {
+            "routes": bool(await self._store.traffic.list_routes(app)),
+            "external endpoints": any(endpoint.revision is None for endpoint in endpoints),
+            "endpoint weights": any(e.weight != Endpoint.model_fields["weight"].default for e in endpoints),
+        }
+        for feature in (name for name, is_used in features.items() if is_used):
+            raise GatewayRefused(
+                f"{app} runs on {self._provider_id}, and Kubernetes Services do not support {feature}.",
+                where=self._provider_id,
+                hint="To use this feature, run the application on a Docker provider.",
+            )
+
+    async def _apply(self, app: str, *, await_load_balancers: bool = False) -> dict[str, GatewayRefused]:
+        """Apply an app while its lock is held, and return the refusals that affect only a domain, by host."""
+        self._is_used.set()
+        services = await self._list_services(app)
+        try:
+            with self._translate_errors():
+                objects = await watch_traffic_objects(self._cluster)
+                refusals = await self._apply_objects(app, services, objects)
+                if await_load_balancers:
+                    await self._await_load_balancers(app, objects)
+                await self._record_addresses(app, services, objects)
+        except GatewayRefused as error:
+            self._errors[app] = {service.name: f"{error.message} {error.hint}" for service in services[:1]}
+            raise
+        self._errors.pop(app, None)
+        return refusals
+
+    async def _apply_objects(
+        self, app: str, services: Sequence[Service], objects: TrafficObjects
+    ) -> dict[str, GatewayRefused]:
+        builder, specs = self._create_builder(app), await self._list_specs(app)
+        staying = [spec for spec in specs if spec.name not in self._leaving.get(app, ())]
+        backends = await self.select_backends(app) if self.select_backends else {}
+        domains = await self._list_domains(app, services)
+        refusals = {d.host: refusal for d in domains if (refusal := self._check_domain(d))}
+        routed = {d: s for d, s in domains.items() if d.host not in refusals}
+        ingresses = {d.host: await self._build_domain(builder, d, service) for d, service in routed.items()}
+
+        manifests = builder.build_services(services, backends)
+        manifests += builder.build_headless_services(staying, {each["metadata"]["name"] for each in manifests})
+        manifests += builder.build_disruption_budgets(staying)
+        if services or specs:
+            await ensure_namespace(self._cluster, app)
+            manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
+        await objects.delete_obsolete(app, [*manifests, *(each for pair in ingresses.values() for each in pair)])
+        await objects.apply(manifests)
+        for host, pair in ingresses.items():
+            try:
+                with self._translate_errors():
+                    await objects.apply(pair)
+            except GatewayRefused as error:
+                refusals[host] = error
+        waiting = {host: "" for host, pair in ingresses.items() if not pair}
+        self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
+        return refusals
+
+    async def _list_domains(self, app: str, services: Sequence[Service]) -> dict[Domain, Service]:
+        """Return the domains that an Ingress serves. The node's own gateway serves those of a split application."""
+        if any(s.provider_id != self._provider_id for s in await self._store.traffic.list_services(app)):
+            return {}
+        domains = await self._store.domains.list(app)
+        return {domain: service for domain in domains if (service := find_domain_service(domain, services))}
+
+    def _check_domain(self, domain: Domain) -> GatewayRefused | None:
+        if domain.redirect_to:
+            problem, hint = "redirect to another domain", "Add the domain without a redirect."
+        elif domain.certificate == "acme":
+            problem, hint = "answer this node's ACME challenges", "Upload a certificate, or use the kind `internal`."
+        else:
+            return None
+        message = f"{domain.host} is served by an Ingress on {self._provider_id}, which cannot {problem}."
+        return GatewayRefused(message, where=domain.host, hint=hint)
+
+    async def _build_domain(self, builder: TrafficManifests, domain: Domain, service: Service) -> list[Object]:
+        """Return a domain's manifests, or none while its certificate is being issued."""
+        if domain.certificate == "none":
+            return [builder.build_ingress(domain, service)]
+        if (certificate := await self._store.domains.get_certificate(domain.host)) is None:
+            return []
+        secret = builder.build_tls_secret(domain, certificate.chain, await self._secrets.get(certificate.key))
+        return [secret, builder.build_ingress(domain, service)]
+
+    async def _await_load_balancers(self, app: str, objects: TrafficObjects) -> None:
+        def list_pending() -> list[Object]:
+            balanced = (s for s in objects.list_all(app) if s.get("spec", {}).get("type") == "LoadBalancer")
+            return [s for s in balanced if not (get_load_balancer_host(s) or "deletionTimestamp" in s["metadata"])]
+
+        with suppress(TimeoutError):
+            await self._cluster.cache.wait_for(lambda: not list_pending(), timeout_s=self._load_balancer_timeout_s)
+        for service in list_pending():
+            metadata = service["metadata"]
+            events = await self._cluster.client.list(
+                kinds.EVENT, metadata["namespace"], fields=f"involvedObject.uid={metadata['uid']}"
+            )
+            reason = events[-1].get("message") if events else "no controller has reported on it"
+            raise GatewayRefused(
+                f"The load balancer of Service {metadata['name']} got no address within "
+                f"{self._load_balancer_timeout_s:g} s: {reason}.",
+                where=self._provider_id,
+                hint="Check that the cluster can provision load balancers, or set the provider's `service_type` to "
+                f"NodePort. During the next attempt, run `{format_describe_command(service)}`.",
+            )
+
+    async def _record_addresses(self, app: str, services: Sequence[Service], objects: TrafficObjects) -> None:
+        """Store the cluster IPs and the public hosts that the cluster has assigned."""
+        builder, updated = self._create_builder(app), []
+        for service in services:
+            internal = objects.get(kinds.SERVICE, app, self._cluster.names.service(app, service.component))
+            public = objects.get(kinds.SERVICE, app, builder.name_public_service(service.component))
+            host = await self._find_public_host(public, service.public_host) if public and service.host_port else ""
+            address = internal["spec"]["clusterIP"] if internal else service.address
+            updated.append(_with_address(service, address).model_copy(update={"public_host": host}))
+        if updated != services:
+            await self._store.traffic.set_services(app, self._provider_id, updated)
+
+    async def _find_public_host(self, public: Object, known: str) -> str:
+        if public["spec"]["type"] == "LoadBalancer":
+            return get_load_balancer_host(public) or known
+        return await find_node_address(self._cluster)
+
+    async def _list_services(self, app: str) -> list[Service]:
+        return await self._store.traffic.list_services(app, self._provider_id)
+
+    async def _list_specs(self, app: str) -> list[InstanceSpec]:
+        """Return the specs of the app's instances, and forget the leaving instances that are gone."""
+        names = [row.name for row in await self._store.instances.list(app, self._provider_id)]
+        self._leaving.get(app, set()).intersection_update(names)
+        return [spec for spec in await asyncio.gather(*map(self._store.instances.get_spec, names)) if spec]
+
+    async def _list_apps(self) -> set[str]:
+        services = await self._store.traffic.list_services(provider_id=self._provider_id)
+        rows = await self._store.instances.list(provider_id=self._provider_id)
+        return {service.app for service in services} | {row.app for row in rows}
+
+    def _create_builder(self, app: str) -> TrafficManifests:
+        return TrafficManifests(app, self._provider_id, self._cluster.names, self._cluster.options)
+
+    @contextmanager
+    def _translate_errors(self) -> Iterator[None]:
+        """Raise only the errors of the `Gateway` contract, with Kubernetes' own reason."""
+        try:
+            yield
+        except GatewayError:
+            raise
+        except IarnetError as error:
+            raised = GatewayUnavailable if error.retryable else GatewayRefused
+            raise raised(error.message, where=error.where, hint=error.hint) from error
+        except TimeoutError:
+            raise GatewayUnavailable(
+                f"The Services on {self._provider_id} were not updated in time.",
+                where=self._provider_id,
+                hint=f"Check the cluster with `iarnet providers test {self._provider_id}`.",
+            ) from None
+
+
+def _with_address(service: Service, address: str) -> Service:
+    return service.model_copy(update={"address": address, "subnet": f"{address}/{128 if ':' in address else 32}"})

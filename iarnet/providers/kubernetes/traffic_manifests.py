@@ -1,0 +1,190 @@
+"""Manifests of an application's Services, Ingresses, NetworkPolicies and PodDisruptionBudgets. No I/O."""
+
+from base64 import b64encode
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from iarnet.config.kubernetes import KubernetesOptions
+from iarnet.models.domains import Domain
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.traffic import HTTP_PROTOCOLS, PENDING_ADDRESS, Service
+from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.kinds import Kind, Object
+from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL, TRAFFIC_LABEL, KubernetesNames, build_port_name
+
+# https://kubernetes.io/docs/concepts/services-networking/service/#application-protocol
+_APP_PROTOCOLS = {"http": "http", "grpc": "kubernetes.io/h2c", "websocket": "kubernetes.io/ws"}
+
+
+@dataclass(frozen=True)
+class Backend:
+    """Pods that receive a component's traffic in place of its own, because it also runs on other providers.
+
+    Attributes:
+        selector: The labels of these pods, which are in the application's namespace.
+        target_ports: Their port for each of the component's services, by `Service.name`.
+    """
+
+    selector: Mapping[str, str]
+    target_ports: Mapping[str, int]
+
+
+class TrafficManifests:
+    """Builds the objects that carry one application's traffic on the provider `provider_id`."""
+
+    def __init__(self, app: str, provider_id: str, names: KubernetesNames, options: KubernetesOptions) -> None:
+        self._app = app
+        self._provider_id = provider_id
+        self._names = names
+        self._options = options
+
+    def name_public_service(self, component: str) -> str:
+        """Return the name of the Service that publishes a component's ports."""
+        return self._names.app_object(self._app, component, "public")
+
+    def build_services(self, services: Iterable[Service], backends: Mapping[str, Backend]) -> list[Object]:
+        """Build a ClusterIP Service per component, and a second Service with only its published ports."""
+        manifests = []
+        for component, ports in _group_by_component(services).items():
+            backend = backends.get(component)
+            selector = dict(backend.selector) if backend else self._names.selector(self._app, component)
+            spec: Object = {"selector": selector, "ports": [_build_port(port, backend) for port in ports]}
+            # Pods have this address in their hosts file, so a Service that was deleted must get it again.
+            spec |= {} if ports[0].address == PENDING_ADDRESS else {"clusterIP": ports[0].address}
+            internal = self._build(kinds.SERVICE, self._names.service(self._app, component), component, spec=spec)
+            internal["metadata"]["labels"][ADDRESS_INDEX_LABEL] = str(ports[0].address_index)
+            manifests.append(internal)
+            if published := [self._build_public_port(port, backend) for port in ports if port.host_port]:
+                spec = {"type": self._options.service_type, "selector": selector, "ports": published}
+                manifests.append(
+                    self._build(kinds.SERVICE, self.name_public_service(component), component, spec=spec)
+                )
+        return manifests
+
+    def build_headless_services(self, specs: Iterable[InstanceSpec], taken: Collection[str]) -> list[Object]:
+        """Build Services that resolve the names of components without ports to their pods, where cluster DNS can.
+
+        Args:
+            specs: The application's instances.
+            taken: The names of its other Services.
+        """
+        hosts = {
+            host: spec.component
+            for spec in specs
+            if spec.kind != "job" and not spec.ports
+            for host in spec.aliases
+            if self._names.service(self._app, host) == host and host not in taken
+        }
+        return [
+            self._build(
+                kinds.SERVICE,
+                host,
+                component,
+                spec={"clusterIP": "None", "selector": self._names.selector(self._app, component)},
+            )
+            for host, component in sorted(hosts.items())
+        ]
+
+    def build_network_policies(self, exposed: Iterable[Service]) -> list[Object]:
+        """Build a policy that admits only the application's pods, and one per component that opens `exposed` ports.
+
+        The ports of a rule apply to all pods that its policy selects, so one policy could not tell two components
+        with the same port number apart.
+        """
+        own_pods = {"podSelector": {"matchLabels": self._names.selector(self._app)}}
+        policies = [self._build_policy("", {"from": [own_pods]})]
+        for component, services in _group_by_component(exposed).items():
+            ports = [{"port": service.port, "protocol": service.transport.upper()} for service in services]
+            policies.append(self._build_policy(component, {"ports": ports}))
+        return policies
+
+    def build_disruption_budgets(self, specs: Iterable[InstanceSpec]) -> list[Object]:
+        """Build a budget for each replicated component, which lets a drain evict one of its pods at a time."""
+        replicas: dict[str, set[int]] = defaultdict(set)
+        for spec in (spec for spec in specs if spec.kind != "job"):
+            replicas[spec.component].add(spec.replica)
+        return [
+            self._build(
+                kinds.POD_DISRUPTION_BUDGET,
+                self._names.app_object(self._app, component),
+                component,
+                spec={
+                    "selector": {"matchLabels": self._names.selector(self._app, component)},
+                    "maxUnavailable": 1,
+                    "unhealthyPodEvictionPolicy": "AlwaysAllow",  # or a crashing pod would block the drain forever
+                },
+            )
+            for component, numbers in sorted(replicas.items())
+            if len(numbers) > 1
+        ]
+
+    def build_ingress(self, domain: Domain, service: Service) -> Object:
+        """Build the Ingress of a domain. Its TLS Secret has the same name."""
+        name = self._name_domain(domain)
+        target = {"name": self._names.service(self._app, service.component), "port": {"number": service.port}}
+        path = {"path": "/", "pathType": "Prefix", "backend": {"service": target}}
+        spec: Object = {"rules": [{"host": domain.host, "http": {"paths": [path]}}]}
+        spec |= {"ingressClassName": self._options.ingress_class} if self._options.ingress_class else {}
+        has_tls = domain.certificate != "none"
+        spec |= {"tls": [{"hosts": [domain.host], "secretName": name}]} if has_tls else {}
+        ingress = self._build(kinds.INGRESS, name, domain.component, spec=spec)
+        ingress["metadata"]["annotations"] = _build_ingress_annotations(
+            https_only=has_tls and not domain.allow_http, is_grpc=service.protocol == "grpc"
+        )
+        return ingress
+
+    def build_tls_secret(self, domain: Domain, chain: str, key: str) -> Object:
+        """Build the Secret with a domain's certificate chain and private key, both in PEM."""
+        data = {"tls.crt": b64encode(chain.encode()).decode(), "tls.key": b64encode(key.encode()).decode()}
+        return self._build(
+            kinds.SECRET, self._name_domain(domain), domain.component, type="kubernetes.io/tls", data=data
+        )
+
+    def _name_domain(self, domain: Domain) -> str:
+        return self._names.app_object(self._app, "domain", domain.host)
+
+    def _build_public_port(self, service: Service, backend: Backend | None) -> Object:
+        field = "nodePort" if self._options.service_type == "NodePort" else "port"
+        return _build_port(service, backend) | {field: service.host_port}
+
+    def _build_policy(self, component: str, rule: Object) -> Object:
+        spec = {
+            "podSelector": {"matchLabels": self._names.selector(self._app, component)},
+            "policyTypes": ["Ingress"],
+            "ingress": [rule],
+        }
+        name = self.name_public_service(component) if component else self._names.app_object(self._app)
+        return self._build(kinds.NETWORK_POLICY, name, component, spec=spec)
+
+    def _build(self, kind: Kind, name: str, component: str, **body: object) -> Object:
+        labels = self._names.labels(self._app, component) | {TRAFFIC_LABEL: self._provider_id}
+        metadata = {"name": name, "namespace": self._names.namespace(self._app), "labels": labels}
+        return {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata, **body}
+
+
+def find_domain_service(domain: Domain, services: Sequence[Service]) -> Service | None:
+    """Return the service that a domain leads to, or None if its component does not serve that port."""
+    own = (s for s in services if s.component == domain.component and s.protocol in HTTP_PROTOCOLS)
+    return next((service for service in own if domain.port in (0, service.port)), None)
+
+
+def _group_by_component(services: Iterable[Service]) -> dict[str, list[Service]]:
+    grouped: dict[str, list[Service]] = defaultdict(list)
+    for service in sorted(services, key=lambda service: service.name):
+        grouped[service.component].append(service)
+    return grouped
+
+
+def _build_port(service: Service, backend: Backend | None) -> Object:
+    name = build_port_name(service.port, service.transport)
+    port = {"name": name, "port": service.port, "protocol": service.transport.upper()}
+    port["targetPort"] = backend.target_ports[service.name] if backend else name
+    return port | ({"appProtocol": _APP_PROTOCOLS[service.protocol]} if service.protocol in _APP_PROTOCOLS else {})
+
+
+def _build_ingress_annotations(*, https_only: bool, is_grpc: bool) -> dict[str, str]:
+    """Return what the Ingress API has no field for, in the terms of ingress-nginx and Traefik."""
+    annotations = {"nginx.ingress.kubernetes.io/ssl-redirect": "true" if https_only else "false"}
+    annotations |= {"traefik.ingress.kubernetes.io/router.tls": "true"} if https_only else {}
+    return annotations | ({"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"} if is_grpc else {})
