@@ -14,12 +14,12 @@ from iarnet.providers.port_mismatch import PortMismatchDetector
 
 _INITIAL_POLL_INTERVAL_S = 0.02
 _MAX_POLL_INTERVAL_S = 0.5
-_JOB_TIMEOUT_S = 1500.0
+JOB_TIMEOUT_S = 1500.0
 # An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
 _MIN_UPTIME_S = 1.0
 # How long HTTP 500 is tolerated. The server has started and migrations may still be running, but a bug persists. (502
 # and 503 mean "not ready yet".)
-_SERVER_ERROR_TIMEOUT_S = 60.0
+SERVER_ERROR_TIMEOUT_S = 60.0
 
 
 async def poll_until_ready(
@@ -36,7 +36,7 @@ async def poll_until_ready(
         WrongPort: It listens on a different port than declared.
     """
     check = spec.health or HealthCheck(type="none")
-    deadline = time.monotonic() + (_JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
+    deadline = time.monotonic() + (JOB_TIMEOUT_S if condition == "completed" else check.start_period_s)
     interval_s = _INITIAL_POLL_INTERVAL_S
     health = _StartupProbe(provider, spec, check)
     instance = started
@@ -45,19 +45,15 @@ async def poll_until_ready(
         if instance is None or condition == "completed" or instance.state != "running" or not health.last.running:
             instance = await provider.inspect(spec.name)
         if instance is None:
-            raise InstanceExited(
-                f"{spec.component} disappeared while it was starting.",
-                component=spec.component,
-                hint=_retry_hint(spec),
-            )
+            raise build_disappeared_error(spec)
         if instance.state == "exited" and (condition != "completed" or instance.exit_code != 0):
-            raise _exit_error(spec, instance, condition)
+            raise build_exit_error(spec, instance, condition)
         if instance.state == "exited" or (condition == "started" and instance.state == "running"):
             return instance
         if condition == "healthy" and instance.state == "running" and await health.is_ready():
             return instance
         if time.monotonic() > deadline:
-            raise _timeout_error(spec, check, condition, str(health))
+            raise build_timeout_error(spec, check, condition, str(health))
         await asyncio.sleep(interval_s)
         interval_s = min(_MAX_POLL_INTERVAL_S, interval_s * 1.3)
 
@@ -81,8 +77,8 @@ class _StartupProbe:
         if self.last.ready:
             return self._check.type != "none" or time.monotonic() - self._running_since > _MIN_UPTIME_S
         self._erroring_since = (self._erroring_since or now) if self.last.server_error else 0.0
-        if self.last.server_error and now - self._erroring_since > _SERVER_ERROR_TIMEOUT_S:
-            raise _server_error(self._spec, self.last.detail)
+        if self.last.server_error and now - self._erroring_since > SERVER_ERROR_TIMEOUT_S:
+            raise build_server_error(self._spec, self.last.detail)
         await self._port_detector.check()
         return False
 
@@ -114,20 +110,36 @@ def _retry_hint(spec: InstanceSpec) -> str:
     return f"{hint} {placeholder} still has a placeholder value; set it with {command}."
 
 
-def _exit_error(spec: InstanceSpec, instance: Instance, condition: DependencyCondition) -> InstanceExited:
+def build_disappeared_error(spec: InstanceSpec) -> InstanceExited:
+    """Return the error for an instance that was removed while it was awaited."""
+    return InstanceExited(
+        f"{spec.component} disappeared while it was starting.", component=spec.component, hint=_retry_hint(spec)
+    )
+
+
+def build_exit_error(
+    spec: InstanceSpec, instance: Instance, condition: DependencyCondition, reason: str = ""
+) -> InstanceExited:
+    """Return the error for an instance that exited before it met `condition`. `reason` is the platform's own."""
     mib = max(512, 2 * spec.resources.memory_bytes // MIB)
     memory_hint = f"Raise the memory limit: `iarnet retry {spec.app} --set {spec.component}.memory={mib}Mi`."
     hint = memory_hint if instance.was_killed else _retry_hint(spec)
     when = "before completing" if condition == "completed" else "during startup"
     return InstanceExited(
-        f"{spec.component} {instance.exit_description} {when}.", component=spec.component, where=spec.name, hint=hint
+        f"{spec.component} {instance.exit_description} {when}{f' ({reason})' if reason else ''}.",
+        component=spec.component,
+        where=spec.name,
+        hint=hint,
     )
 
 
-def _timeout_error(spec: InstanceSpec, check: HealthCheck, condition: DependencyCondition, detail: str) -> NotReady:
+def build_timeout_error(
+    spec: InstanceSpec, check: HealthCheck, condition: DependencyCondition, detail: str
+) -> NotReady:
+    """Return the error for an instance that did not meet `condition` in time. `detail` is the last probe result."""
     if condition == "completed":
         return NotReady(
-            f"{spec.component} did not complete within {_JOB_TIMEOUT_S:g} s.",
+            f"{spec.component} did not complete within {JOB_TIMEOUT_S:g} s.",
             component=spec.component,
             hint=_retry_hint(spec),
         )
@@ -137,8 +149,9 @@ def _timeout_error(spec: InstanceSpec, check: HealthCheck, condition: Dependency
     )
 
 
-def _server_error(spec: InstanceSpec, detail: str) -> NotReady:
-    return _not_ready_error(spec, f"has returned server errors for {_SERVER_ERROR_TIMEOUT_S:g} s: {detail}")
+def build_server_error(spec: InstanceSpec, detail: str) -> NotReady:
+    """Return the error for an instance that keeps responding with HTTP status 500."""
+    return _not_ready_error(spec, f"has returned server errors for {SERVER_ERROR_TIMEOUT_S:g} s: {detail}")
 
 
 def _not_ready_error(spec: InstanceSpec, problem: str, *advice: str) -> NotReady:

@@ -44,6 +44,14 @@ FAULT_POINTS = MappingProxyType(
         "instance.ready": "instance ready but not receiving traffic",
         "deploy_instance.done": "instance receiving traffic, activity not completed",
         "execute_batch.done": "batch executed, activity not completed",
+        # Creating and removing resources in a cluster.
+        "kubernetes.namespace.created": "namespace created, claims not created",
+        "kubernetes.claim.created": "claim created, controller not created",
+        "kubernetes.controller.created": "controller created without a pod, its Secret not written",
+        "kubernetes.secret.applied": "Secret and ConfigMap written, controller not started",
+        "kubernetes.controller.started": "controller started but not recorded",
+        "kubernetes.controller.stopped": "pod stopped, controller not deleted",
+        "kubernetes.claim.removed": "claim deleted, namespace not deleted",
         # Removing resources.
         "instance.drained": "instance drained but still running",
         "container.stopped": "container stopped but not removed",

@@ -39,11 +39,11 @@ TIMEOUT_S = 20.0
 PORT = 8080
 
 # The test container serves HTTP and runs the shell commands that it reads from a pipe.
-_SERVER = f"httpd -p {PORT} -h /tmp"
+SERVER_COMMAND = f"httpd -p {PORT} -h /tmp"
 _MAIN_SCRIPT = (
-    f'mkdir -p /tmp; mkfifo /tmp/x; {_SERVER}; exec 3<>/tmp/x; while read -r line <&3; do eval "$line"; done'
+    f'mkdir -p /tmp; mkfifo /tmp/x; {SERVER_COMMAND}; exec 3<>/tmp/x; while read -r line <&3; do eval "$line"; done'
 )
-_SEND_COMMAND = 'until [ -p /tmp/x ]; do sleep 0.01; done; echo "$0" > /tmp/x'
+SEND_COMMAND = 'until [ -p /tmp/x ]; do sleep 0.01; done; echo "$0" > /tmp/x'
 
 
 class PlainSecrets:
@@ -129,7 +129,7 @@ def instance_spec(harness: ProviderHarness, component: str = "web", **changes: A
         "revision": 1,
         "replica": 0,
         "epoch": 1,
-        "image": IMAGE,
+        "image": getattr(harness, "image", IMAGE),
         "command": ("sh", "-c", _MAIN_SCRIPT),
         "ports": (PortBinding(port=PORT),),
         "resources": Resources(cpu_millis=500, memory_bytes=64 * MIB),
@@ -327,7 +327,7 @@ class DockerHarness:
         await self.run_in_main_process(name, "killall httpd")
 
     async def restore_readiness(self, name: str) -> None:
-        await self.run_in_main_process(name, _SERVER)
+        await self.run_in_main_process(name, SERVER_COMMAND)
 
     async def remove_externally(self, name: str) -> None:
         await self._call(self.client.remove_container, self.names.container(name), force=True)
@@ -381,7 +381,7 @@ class DockerHarness:
     async def run_in_main_process(self, name: str, command: str) -> None:
         """Run a shell command in the instance's main process."""
         run = await self._call(
-            self.client.exec_create, self.names.container(name), ["sh", "-c", _SEND_COMMAND, command]
+            self.client.exec_create, self.names.container(name), ["sh", "-c", SEND_COMMAND, command]
         )
         await self._call(self.client.exec_start, run["Id"])
 

@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack
 from datetime import timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
@@ -29,9 +29,11 @@ from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Resources
 from iarnet.providers.base import AppNetworks, Exec, ExecSession, HostPorts, ImageStore, PortInspection, Provider
 from iarnet.providers.exec_result import collect_exec_result
+from iarnet.providers.kubernetes.provider import CAPABILITIES
 from tests.contract.core_provider import CORE_CAPABILITIES
 from tests.contract.docker_engine import engine_url
 from tests.contract.engine_access import EngineAccess, open_engine_access
+from tests.contract.kubernetes_harness import kubernetes_harness
 from tests.contract.peer_harness import peer_harness
 from tests.contract.provider_harness import (
     PORT,
@@ -54,7 +56,13 @@ OPTIONAL_PROTOCOLS = {
     "exec": Exec,
     "port_inspection": PortInspection,
 }
-LIMITED_HARNESSES = {"core": CORE_CAPABILITIES}
+PLATFORM_FEATURES = dict.fromkeys(("image_transfer", "log_streams", "volume_sizes"), True)
+"""Behavior that tests can require, but that no capability declares, because no caller depends on it."""
+LIMITED_HARNESSES = {
+    "core": dict(CORE_CAPABILITIES) | PLATFORM_FEATURES,
+    # The test cluster has no Metrics API, and its ports are published by Services rather than by instances.
+    "kubernetes": dict(CAPABILITIES) | dict.fromkeys((*PLATFORM_FEATURES, "usage", "publish_ports"), False),
+}
 """The capabilities of the providers that lack some. The marker `requires` selects among them."""
 
 
@@ -69,7 +77,11 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     if all_transports:
         params += [pytest.param(transport, marks=[*marks, pytest.mark.search]) for transport in ("tls", "ssh")]
     required = [name for mark in metafunc.definition.iter_markers("requires") for name in mark.args]
-    params += [id for id, supported in LIMITED_HARNESSES.items() if all(getattr(supported, n) for n in required)]
+    params += [
+        pytest.param(id, marks=[*marks, pytest.mark.slow] if id == "kubernetes" else [])
+        for id, supported in LIMITED_HARNESSES.items()
+        if all(supported[name] for name in required)
+    ]
     metafunc.parametrize("harness", params, indirect=True)
 
 
@@ -99,6 +111,10 @@ async def harness(
         return
     if request.param == "core":
         yield CoreHarness("test", "shop")
+        return
+    if request.param == "kubernetes":
+        async with kubernetes_harness(request.getfixturevalue("kube")) as on_cluster:
+            yield cast(ProviderHarness, on_cluster)
         return
     if request.param.startswith("peer-"):
         async with peer_harness(request.param.removeprefix("peer-")) as through_peer:
@@ -155,7 +171,7 @@ async def test_crash_between_create_and_start_leaves_no_duplicate(harness: Provi
     assert len(await harness.provider.list_instances(harness.owner)) == 1
 
 
-@pytest.mark.requires("image_store")
+@pytest.mark.requires("image_store", "image_transfer")
 async def test_fetching_missing_image_raises_image_unavailable(harness: ProviderHarness) -> None:
     with pytest.raises(ImageUnavailable, match=MISSING_IMAGE) as error:
         await harness.provider.ensure_image(MISSING_IMAGE)
@@ -366,10 +382,10 @@ async def test_deploy_creates_missing_gateway_address(harness: ProviderHarness) 
 
 async def test_release_removes_network_and_only_the_named_volumes(harness: ProviderHarness) -> None:
     volumes = (Volume(name="data", path="/data"), Volume(name="cache", path="/cache"))
-    instance = await harness.provider.deploy(
-        instance_spec(harness, "db", volumes=volumes, gateway_hosts={"clash": 1, "another": 3})
-    )
-    assert await harness.has_network() or not harness.provider.info.capabilities.app_networks
+    has_networks = harness.provider.info.capabilities.app_networks
+    hosts = {"clash": 1, "another": 3} if has_networks else {}
+    instance = await harness.provider.deploy(instance_spec(harness, "db", volumes=volumes, gateway_hosts=hosts))
+    assert await harness.has_network() or not has_networks
     await harness.provider.remove(instance.name, 1)
     assert await harness.has_volume("db", "data")
     for _ in range(2):
@@ -575,6 +591,7 @@ async def _output_chunks(session: ExecSession) -> AsyncIterator[bytes]:
         yield data
 
 
+@pytest.mark.requires("log_streams")
 async def test_logs_keep_order_stream_and_time(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(instance_spec(harness))
     for number in range(3):
@@ -622,7 +639,7 @@ async def test_following_ends_when_cancelled(harness: ProviderHarness) -> None:
     assert (await harness.provider.inspect(instance.name)).state == "running"
 
 
-@pytest.mark.requires("image_store")
+@pytest.mark.requires("image_store", "image_transfer")
 async def test_loads_image_from_source(harness: ProviderHarness) -> None:
     image, source = await harness.missing_image()
     with pytest.raises(ImageUnavailable):
@@ -632,6 +649,7 @@ async def test_loads_image_from_source(harness: ProviderHarness) -> None:
     assert (await harness.provider.deploy(instance_spec(harness, image=image))).image == image
 
 
+@pytest.mark.requires("usage")
 async def test_usage_covers_only_running_instances(harness: ProviderHarness) -> None:
     running = await harness.provider.deploy(instance_spec(harness))
     ended = await harness.provider.deploy(instance_spec(harness, "api"))
@@ -706,6 +724,7 @@ async def _next_event(events: asyncio.Queue[ProviderEvent], kind: str) -> Provid
 
 
 @pytest.mark.slow
+@pytest.mark.requires("volume_sizes")
 async def test_reports_and_measures_volumes(harness: ProviderHarness) -> None:
     instance = await harness.provider.deploy(
         instance_spec(harness, "db", volumes=(Volume(name="data", path="/data"),))

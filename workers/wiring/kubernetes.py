@@ -12,6 +12,7 @@ from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.secrets.base import SecretStore
+from workers.wiring.registries import create_registry_client
 
 if TYPE_CHECKING:
     from iarnet.providers.kubernetes.client import KubernetesClient
@@ -61,10 +62,15 @@ class NodeClusters:
     @cached_property
     def _factory(self) -> "KubernetesProviderFactory":
         from iarnet.providers.kubernetes.factory import KubernetesProviderFactory
+        from iarnet.providers.kubernetes.images import ClusterImages
         from iarnet.providers.kubernetes.provider import KubernetesProvider
 
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
             located = info.model_copy(update={"region": self.settings.agent.region})
-            return KubernetesProvider(located, client, owner=self.owner, secrets=self.secrets, options=options)
+            registries = create_registry_client(self.settings, self.secrets)
+            images = ClusterImages(info.id, registries, self.settings.builds.registry)
+            return KubernetesProvider(
+                located, client, owner=self.owner, secrets=self.secrets, options=options, images=images
+            )
 
         return KubernetesProviderFactory(construct, self.secrets, self.service_account)

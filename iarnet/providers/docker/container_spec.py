@@ -1,17 +1,16 @@
 """Conversion of an `InstanceSpec` to a container configuration, and of container data to an `Instance`. Pure."""
 
 import math
-import posixpath
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any
 
 from iarnet.docker_engine.image_ownership import BORROWED_IMAGE_PREFIX
 from iarnet.models.container import ContainerOptions, is_ipv4_address
 from iarnet.models.instance import Instance, InstanceSpec, InstanceState, PortBinding
 from iarnet.models.listen_address import select_listen_address
-from iarnet.models.volume import build_image_volume_key, build_volume_key
+from iarnet.providers.container_inputs import VolumeMount, normalize_path
 from iarnet.providers.docker.names import DockerNames, bridge_name
 
 OWNER_LABEL = "iarnet.owner"
@@ -44,50 +43,15 @@ _STATES: dict[str, InstanceState] = {
 }
 
 
-class VolumeMount(NamedTuple):
-    """A named volume in a container. `key` is `{component}/{volume}`.
-
-    If only one of its files is mounted, `host_file` is that file's path on the engine's host.
-    """
-
-    key: str
-    path: str
-    read_only: bool = False
-    host_file: str = ""
-
-
-def list_volume_mounts(spec: InstanceSpec, image_paths: Iterable[str]) -> list[VolumeMount]:
-    """Return the spec's volumes, and an image volume for each `VOLUME` path of the image that has no mount.
-
-    A mount at a parent directory does not count, because the engine would put an anonymous volume on top of it.
-    """
-    declared = [VolumeMount(build_volume_key(spec.component, v), v.path, v.read_only) for v in spec.volumes]
-    mounted = {_normalize_path(path) for path in (*(v.path for v in spec.volumes), *spec.container.tmpfs)}
-    images = {_normalize_path(path): spec.image for path in spec.container.code_volumes}
-    owner = spec.image_volumes.owner or spec.component
-    inherited = {_normalize_path(path): key for path, key in spec.image_volumes.keys.items() if spec.replica == 0}
-    inherited = {path: key for path, key in inherited.items() if path not in images}
-    return declared + [
-        VolumeMount(
-            inherited.get(path) or build_image_volume_key(owner, spec.replica, path, images.get(path, "")), path
-        )
-        for path in sorted({_normalize_path(path) for path in image_paths} - mounted)
-    ]
-
-
 def has_implicit_volumes(container: dict[str, Any]) -> bool:
     """Return whether the engine gave a container anonymous volumes that its configuration did not request."""
-    requested = {_normalize_path(mount["Target"]) for mount in container["HostConfig"].get("Mounts") or ()}
+    requested = {normalize_path(mount["Target"]) for mount in container["HostConfig"].get("Mounts") or ()}
     return any(m["Type"] == "volume" and m["Destination"] not in requested for m in container["Mounts"] or ())
 
 
 def list_image_volume_paths(image: dict[str, Any]) -> list[str]:
     """Return the `VOLUME` paths in the `docker inspect` data of an image."""
-    return [_normalize_path(path) for path in (image.get("Config") or {}).get("Volumes") or ()]
-
-
-def _normalize_path(path: str) -> str:
-    return posixpath.normpath(f"/{path.lstrip('/')}")
+    return [normalize_path(path) for path in (image.get("Config") or {}).get("Volumes") or ()]
 
 
 def instance_labels(spec: InstanceSpec) -> dict[str, str]:
@@ -103,17 +67,6 @@ def instance_labels(spec: InstanceSpec) -> dict[str, str]:
         SPEC_LABEL: spec.spec_hash,
         PORTS_LABEL: ",".join(_port_key(p) for p in spec.ports),
     }
-
-
-def rewrite_fixed_addresses(value: str, hosts: Mapping[str, int], addresses: Mapping[int, str]) -> str:
-    """Replace fixed IP addresses of other components in an environment variable's value with gateway addresses.
-
-    `hosts` maps a hostname or IP address to an address index, and `addresses` maps that index to the gateway's
-    address.
-    """
-    for host in filter(is_ipv4_address, hosts):
-        value = re.sub(rf"(?<![0-9.]){re.escape(host)}(?![0-9]|\.[0-9])", addresses[hosts[host]], value)
-    return value
 
 
 def volume_labels(owner: str, app: str, component: str) -> dict[str, str]:
@@ -235,7 +188,7 @@ def _host_config(
 
 
 def _mounts(spec: InstanceSpec, names: DockerNames, mounts: Sequence[VolumeMount]) -> list[dict[str, Any]]:
-    mounted = {_normalize_path(mount.path) for mount in mounts}
+    mounted = {normalize_path(mount.path) for mount in mounts}
     found: list[dict[str, Any]] = []
     for index, mount in enumerate(mounts):
         volume = {"Type": "volume", "Source": names.volume(spec.app, *mount.key.split("/"))}

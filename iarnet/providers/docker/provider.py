@@ -34,6 +34,7 @@ from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
 from iarnet.observability.tracing import trace_methods
 from iarnet.providers.base import ImageSource, SecretReader
+from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.docker import events, exec, logs
 from iarnet.providers.docker.borrowed_images import BorrowedImages
 from iarnet.providers.docker.container_files import ContainerFileCopier
@@ -48,7 +49,6 @@ from iarnet.providers.docker.container_spec import (
     has_implicit_volumes,
     instance_from_container,
     list_image_volume_paths,
-    rewrite_fixed_addresses,
 )
 from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence

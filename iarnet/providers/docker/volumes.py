@@ -12,12 +12,8 @@ from iarnet.docker_engine.client import DockerEngineClient, none_if_not_found
 from iarnet.errors import Conflict, SpecMismatch
 from iarnet.models.instance import InstanceSpec
 from iarnet.models.volume import build_volume_key
-from iarnet.providers.docker.container_spec import (
-    VolumeMount,
-    list_image_volume_paths,
-    list_volume_mounts,
-    volume_labels,
-)
+from iarnet.providers.container_inputs import VolumeMount, list_volume_mounts
+from iarnet.providers.docker.container_spec import list_image_volume_paths, volume_labels
 from iarnet.providers.docker.container_user import is_root
 from iarnet.providers.docker.names import DockerNames
 from iarnet.providers.docker.volume_seeding import SeedResult, remove_manifest, remove_volume, seed_volume

@@ -63,6 +63,10 @@ class KubernetesNames:
         """Return the name of the PersistentVolumeClaim of the volume `{component}/{volume}`."""
         return self._build(f"{app}-{key}", "volume", app, key)
 
+    def volume_label(self, app: str, key: str) -> str:
+        """Return the key of the label that the pods which mount a volume have."""
+        return f"volume.iarnet/{self.claim(app, key)}"
+
     def service(self, app: str, host: str) -> str:
         """Return the name of the Service for a component or alias.
 

@@ -1,15 +1,60 @@
 """The Kubernetes provider."""
 
+import asyncio
+from collections.abc import AsyncIterator, Collection, Sequence
+from contextlib import aclosing, suppress
+from weakref import WeakValueDictionary
+
 from iarnet.config.kubernetes import KubernetesOptions
-from iarnet.models.provider import ProviderHealth, ProviderInfo
-from iarnet.providers.base import SecretReader
+from iarnet.errors import (
+    Conflict,
+    IarnetError,
+    NotFound,
+    ProviderRefused,
+    ProviderUnavailable,
+    SpecMismatch,
+    StaleEpoch,
+)
+from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
+from iarnet.models.instance import Instance, InstanceSpec, LogLine, LogQuery, ProbeResult
+from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
+from iarnet.models.reconciliation import ManagedResource
+from iarnet.models.resources import Capacity
+from iarnet.providers.base import ExecSession, ImageSource, SecretReader
+from iarnet.providers.kubernetes import kinds, launcher
+from iarnet.providers.kubernetes.capacity import CapacityReader, get_architecture
+from iarnet.providers.kubernetes.claims import remove_claim
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
+from iarnet.providers.kubernetes.controllers import Workload
+from iarnet.providers.kubernetes.events import stream_events
+from iarnet.providers.kubernetes.exec import open_exec_session
+from iarnet.providers.kubernetes.health import HealthReader
+from iarnet.providers.kubernetes.images import ClusterImages
+from iarnet.providers.kubernetes.inventory import list_resources
+from iarnet.providers.kubernetes.logs import stream_logs
+from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
+from iarnet.providers.kubernetes.pod_template import CONTAINER_OPTIONS, check_supported
+from iarnet.providers.kubernetes.readiness import probe_workload, wait_until_ready
+from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
+from iarnet.providers.kubernetes.start_failures import wait_for_start
+from iarnet.providers.kubernetes.termination import stop_workload
+from iarnet.providers.kubernetes.usage import UsageReader
+from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
+from iarnet.providers.readiness import build_disappeared_error
+from iarnet.runtime import fault_injection
+
+CAPABILITIES = ProviderCapabilities(app_networks=False, port_inspection=False, container_options=CONTAINER_OPTIONS)
+"""What every cluster supports. The rest depends on its options and its nodes."""
 
 
-class KubernetesProvider:
+class KubernetesProvider(NativeServicesMixin):
     """Runs each instance as a Deployment, StatefulSet or Job with one pod.
+
+    An instance's ID is the UID of its controller, so it stays the same when Kubernetes replaces the pod. Every object
+    has the label `iarnet.owner`; objects without it are never modified.
 
     Args:
         info: The provider's description; `check_health` updates it.
@@ -17,6 +62,7 @@ class KubernetesProvider:
         owner: The installation whose instances this provider runs.
         secrets: Resolves the secrets in environment variables, commands and files.
         options: How the cluster is used.
+        images: Makes images pullable for the cluster.
     """
 
     def __init__(
@@ -27,11 +73,195 @@ class KubernetesProvider:
         owner: str,
         secrets: SecretReader,
         options: KubernetesOptions,
+        images: ClusterImages,
     ) -> None:
-        self.info = info
+        self.info = info.model_copy(
+            update={"capabilities": CAPABILITIES.model_copy(update=describe_networking(options))}
+        )
         self.cluster = Cluster(client, owner, options)
         """What the provider shares with its gateway."""
+        self.images = images
+        self._owner = owner
         self._secrets = secrets
+        self._capacity = CapacityReader(self.cluster)
+        self._health = HealthReader(self.cluster)
+        self._usage = UsageReader(self.cluster)
+        self._epochs: dict[str, int] = {}
+        self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
+
+    async def capacity(self) -> Capacity:
+        """Return what the eligible nodes can allocate, and what pods request of it."""
+        return await self._capacity.read_capacity()
+
+    async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
+        """Push the image to the cluster's registry if only `source` has it. The kubelet pulls it in `deploy`."""
+        await self.cluster.watch(kinds.POD)
+        await self.images.ensure(image, source, self.info.architecture)
+
+    async def list_image_volume_paths(self, image: str) -> list[str] | None:
+        """Return the image's `VOLUME` paths, or None if they are unknown."""
+        return await self.images.list_volume_paths(image, self.info.architecture)
+
+    async def deploy(self, spec: InstanceSpec) -> Instance:
+        """Create or adopt the instance's controller, and wait until its container has started.
+
+        A new instance that cannot start is removed again, except for its claims. Raises as `wait_for_start` does too.
+        """
+        self._validate_spec(spec)
+        view = await watch_workloads(self.cluster)
+        is_new = False
+        try:
+            async with self._lock(spec.name):
+                self._admit_epoch(view, spec.app, spec.epoch)
+                existing = view.get(spec.name)
+                is_new = existing is None or existing.instance.state == "created"
+                replaced_pods, notes = await self._launch(view, spec, existing)
+            started = await wait_for_start(view, spec.name, replaced_pods)
+        except IarnetError as error:
+            error.component = error.component or spec.component
+            if is_new and not isinstance(error, ProviderUnavailable | StaleEpoch):
+                await self._discard(view, spec)
+            raise
+        if started is None:
+            raise build_disappeared_error(spec)
+        return started.instance.model_copy(update={"notes": notes})
+
+    async def remove(self, name: str, epoch: int) -> bool:
+        """Stop the instance and delete its controller, which takes its Secret and ConfigMap along. Claims stay."""
+        view = await watch_workloads(self.cluster)
+        async with self._lock(name):
+            if (workload := view.get(name)) is None:
+                await launcher.require_no_foreign_controller(self.cluster, name)
+                return False
+            self._admit_epoch(view, workload.identity.app, epoch)
+            return await self._remove_workload(view, workload)
+
+    async def release(self, app: str, epoch: int, volumes: tuple[str, ...] = ()) -> None:
+        """Delete the claims of the given volumes, and the application's namespace if nothing in it must stay."""
+        view, names = await watch_workloads(self.cluster), self.cluster.names
+        self._admit_epoch(view, app, epoch)
+        for key in volumes:
+            location = names.namespace(app), names.claim(app, key)
+            if claim := await self.cluster.get_owned(kinds.PERSISTENT_VOLUME_CLAIM, *location):
+                await remove_claim(view, claim)
+                fault_injection.crash_if_fault_armed("kubernetes.claim.removed")
+        await remove_namespace(self.cluster, app)
+        self._reset_epoch(app, epoch)
+
+    async def list_managed_objects(self, owner: str) -> list[ManagedResource]:
+        """List the owner's controllers, claims and namespaces."""
+        resources = await list_resources(await watch_workloads(self.cluster))
+        return [resource for resource, _ in resources if owner == self._owner]
+
+    async def remove_managed_object(self, resource: ManagedResource, epoch: int) -> None:
+        """Remove one controller, claim or namespace by its UID, if it still has the owner's label."""
+        view = await watch_workloads(self.cluster)
+        async with self._lock(resource.name):
+            if resource.app:
+                self._admit_epoch(view, resource.app, epoch)
+            found = next((found for each, found in await list_resources(view) if each.id == resource.id), None)
+            if found is None:
+                return
+            if resource.kind == "instance":
+                for workload in view.list_all({}):
+                    if workload.identity.id == resource.id:
+                        await self._remove_workload(view, workload)
+            elif resource.kind == "volume":
+                await remove_claim(view, found)
+                # Without its last claim, the namespace of a deleted application has no purpose.
+                if not (await self.cluster.watch(kinds.SERVICE)).list(found["metadata"]["namespace"]):
+                    await remove_namespace(self.cluster, resource.app)
+            elif retained := await list_retained_objects(self.cluster, resource.name):
+                raise Conflict(
+                    f"Namespace {resource.name} still has {retained[0]['kind']} {retained[0]['metadata']['name']}.",
+                    where=f"provider {self.info.id}",
+                    hint=f"If nothing in it is needed, run `kubectl delete namespace {resource.name}`.",
+                )
+            else:
+                await self.cluster.delete(found)
+                self._reset_epoch(resource.app, epoch)
+
+    async def measure_volumes(self, owner: str) -> dict[str, int]:
+        """Return no sizes: the API reports a claim's capacity, but not how much of it is used."""
+        await self.cluster.watch(kinds.PERSISTENT_VOLUME_CLAIM)
+        return {}
+
+    async def stop(self, name: str) -> bool:
+        """Scale the instance's controller to zero, and return whether its container had to be killed."""
+        view = await watch_workloads(self.cluster)
+        async with self._lock(name):
+            return await stop_workload(view, self._require_workload(view, name))
+
+    async def restart(self, name: str) -> Instance:
+        """Replace the instance's pod. Its address changes, but Services follow it. A job is only deployed again."""
+        view = await watch_workloads(self.cluster)
+        async with self._lock(name):
+            workload = self._require_workload(view, name)
+            if workload.is_job:
+                raise ProviderRefused(
+                    f"{name} is a job, which Kubernetes cannot restart in place.",
+                    where=name,
+                    hint=f"Run it again with `iarnet retry {workload.identity.app}`.",
+                )
+            replaced_pods = await launcher.start_workload(self.cluster, workload)
+        await wait_for_start(view, name, replaced_pods)
+        return self._require_workload(view, name).instance
+
+    async def inspect(self, name: str) -> Instance | None:
+        """Return the state of the instance's controller and pod, or None if it is missing or unmanaged."""
+        workload = (await watch_workloads(self.cluster)).get(name)
+        return workload.instance if workload else None
+
+    async def list_instances(self, owner: str, app: str | None = None) -> list[Instance]:
+        """List the owner's instances, except misnamed ones."""
+        view = await watch_workloads(self.cluster)
+        found = view.list_all(self.cluster.names.selector(app or "")) if owner == self._owner else []
+        return [workload.instance for workload in found if not view.is_misnamed(workload)]
+
+    async def wait_ready(
+        self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
+    ) -> Instance:
+        """Wait until the watch cache shows that the instance meets the condition."""
+        return await wait_until_ready(await watch_workloads(self.cluster), spec, condition)
+
+    async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
+        """Return the result of the instance's health check."""
+        view = await watch_workloads(self.cluster)
+        return await probe_workload(view, self._require_workload(view, name), check)
+
+    async def execute(
+        self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
+    ) -> ExecSession:
+        """Start a command in the instance's container, as `kubectl exec` does."""
+        pod = self._require_workload(await watch_workloads(self.cluster), name).pod
+        if pod is None:
+            raise Conflict(f"{name} is not running.", where=name, hint="Wait until the instance has started.")
+        return await open_exec_session(self.cluster.client, pod, command, stdin=stdin, tty=tty)
+
+    async def logs(self, name: str, query: LogQuery) -> AsyncIterator[LogLine]:
+        """Stream the log of the instance's pod, as `kubectl logs` does. An instance without a pod has none."""
+        if pod := self._require_workload(await watch_workloads(self.cluster), name).pod:
+            async with aclosing(stream_logs(self.cluster.client, pod, name, query)) as lines:
+                async for line in lines:
+                    yield line
+
+    async def usage(self, owner: str) -> list[UsageSample]:
+        """Sample the owner's running instances, if the cluster has the Metrics API."""
+        return await self._usage.read_usage() if owner == self._owner else []
+
+    async def events(self, owner: str) -> AsyncIterator[ProviderEvent]:
+        """Stream the changes of the owner's controllers and pods as lifecycle events."""
+        async with aclosing(stream_events(await watch_workloads(self.cluster), owner)) as events:
+            async for event in events:
+                yield event
+
+    async def check_health(self) -> ProviderHealth:
+        """Report whether the watches are open, and update `info` with the architecture and GPUs of the nodes."""
+        health = await self._health.read_health()
+        if health.reachable:
+            with suppress(IarnetError):
+                await self._detect_nodes()
+        return health
 
     async def check_access(self) -> ProviderHealth:
         """Contact the cluster now, and check every RBAC permission. Never raises."""
@@ -40,3 +270,106 @@ class KubernetesProvider:
     async def aclose(self) -> None:
         """Stop the watches and close all connections. Instances keep running."""
         await self.cluster.aclose()
+
+    async def _launch(
+        self, view: WorkloadView, spec: InstanceSpec, existing: Workload | None
+    ) -> tuple[Collection[str], tuple[str, ...]]:
+        """Start the instance unless it is running. Return the UIDs of the pods that it replaces, and any notes."""
+        if existing and not self._needs_start(spec, existing):
+            return (), ()
+        image = await self.images.resolve(spec.app, spec.image, self.info.architecture)
+        if existing and existing.is_job and existing.is_started:
+            # A Job that has failed never runs again.
+            await self._remove_workload(view, existing)
+            existing = None
+        workload = existing or await launcher.create_workload(view, spec, image, self._secrets)
+        if not self._needs_start(spec, workload):
+            return (), ()
+        await launcher.write_pod_data(self.cluster, workload, spec, image, self._secrets)
+        self._admit_epoch(view, spec.app, spec.epoch)
+        replaced_pods = await launcher.start_workload(self.cluster, workload)
+        note = (
+            f"The registry of {spec.image} did not tell this node which volumes the image declares. On Kubernetes, "
+            f"only the volumes that {spec.component} itself declares are certain to outlive its pod."
+        )
+        return replaced_pods, (note,) if image.volume_paths is None and not workload.identity.volumes else ()
+
+    def _needs_start(self, spec: InstanceSpec, workload: Workload) -> bool:
+        """Return whether an existing instance must be started. Raise `SpecMismatch` if it has another spec."""
+        instance = workload.instance
+        if instance.spec_hash != spec.spec_hash:
+            raise SpecMismatch(
+                f"{spec.name} already exists with a different spec ({instance.spec_hash} instead of "
+                f"{spec.spec_hash}).",
+                where=self.info.id,
+                component=spec.component,
+                hint="Remove it first. A changed component gets a new revision and therefore a new name.",
+            )
+        return not spec.is_completed_by(instance) and (not workload.is_started or instance.state == "exited")
+
+    async def _discard(self, view: WorkloadView, spec: InstanceSpec) -> None:
+        """Remove an instance that could not start, so that Kubernetes does not start it unobserved later."""
+        # The deployment's rollback removes it too, so the original error matters more than this one.
+        with suppress(IarnetError):
+            async with self._lock(spec.name):
+                self._admit_epoch(view, spec.app, spec.epoch)
+                if (workload := view.get(spec.name)) and workload.identity.spec_hash == spec.spec_hash:
+                    await self._remove_workload(view, workload)
+
+    async def _remove_workload(self, view: WorkloadView, workload: Workload) -> bool:
+        # The controller goes last, so that a retry still waits for the pod before a successor mounts its volumes.
+        was_killed = await stop_workload(view, workload)
+        fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")
+        await self.cluster.delete(workload.controller)
+        return was_killed
+
+    async def _detect_nodes(self) -> None:
+        has_gpu = (await self.capacity()).total.gpu_millis > 0
+        nodes = await self._capacity.list_nodes()
+        # Without permission to see the nodes, the scheduler decides whether there is a GPU.
+        capabilities = self.info.capabilities.model_copy(update={"gpu": has_gpu or nodes is None})
+        architecture = get_architecture(nodes[0]) if nodes else ""
+        update = {"capabilities": capabilities, "architecture": architecture or self.info.architecture}
+        self.info = self.info.model_copy(update=update)
+
+    def _admit_epoch(self, view: WorkloadView, app: str, epoch: int) -> None:
+        """Record the epoch as the application's newest. After a restart, the controllers tell which that is."""
+        stored = (workload.identity.epoch for workload in view.list_all(self.cluster.names.selector(app)))
+        newest = max((self._epochs.get(app, 0), *stored))
+        if epoch < newest:
+            raise StaleEpoch(
+                f"Epoch {epoch} of {app} was superseded by a newer change (epoch {newest}).",
+                where=self.info.id,
+                hint=f"Follow the newer change with `iarnet status {app}`.",
+            )
+        self._epochs[app] = epoch
+
+    def _reset_epoch(self, app: str, epoch: int) -> None:
+        """Drop the epoch of a removed application, which may be created again with a low one."""
+        if self._epochs.get(app) == epoch:
+            del self._epochs[app]
+
+    def _require_workload(self, view: WorkloadView, name: str) -> Workload:
+        if (workload := view.get(name)) is None:
+            raise NotFound(f"Instance {name} was not found on provider {self.info.id}.", where=self.info.id)
+        return workload
+
+    def _validate_spec(self, spec: InstanceSpec) -> None:
+        if spec.owner != self._owner:
+            raise ProviderRefused(
+                f"{spec.name} belongs to {spec.owner}, but provider {self.info.id} runs instances of {self._owner}.",
+                where=self.info.id,
+                hint="Deploy it from the node that owns it.",
+            )
+        if spec.resources.gpu_millis and not self.info.capabilities.gpu:
+            raise ProviderRefused(
+                f"{spec.component} requires a GPU, but no node of {self.info.id} has "
+                f"{self.cluster.options.gpu_resource}.",
+                where=self.info.id,
+                component=spec.component,
+                hint="Use a provider with a GPU, or correct the options `gpu_resource` and `tolerations`.",
+            )
+        check_supported(spec)
+
+    def _lock(self, name: str) -> asyncio.Lock:
+        return self._locks.setdefault(name, asyncio.Lock())

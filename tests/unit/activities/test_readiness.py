@@ -68,7 +68,7 @@ async def test_running_instance_without_health_check_is_ready(memory: MemoryHarn
 
 
 async def test_persistent_server_errors_fail_early(memory: MemoryHarness, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(readiness, "_SERVER_ERROR_TIMEOUT_S", 0.05)
+    monkeypatch.setattr(readiness, "SERVER_ERROR_TIMEOUT_S", 0.05)
     spec = instance_spec(memory, health=HealthCheck(type="http"))
     await memory.provider.deploy(spec)
     memory.provider.break_readiness(spec.name, broken=True)

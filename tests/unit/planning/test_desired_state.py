@@ -16,7 +16,7 @@ from iarnet.planning.desired_state import (
     with_build_args,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
-from iarnet.providers.docker.container_spec import rewrite_fixed_addresses
+from iarnet.providers.container_inputs import rewrite_fixed_addresses
 
 NOW = datetime(2030, 1, 1, tzinfo=UTC)
 DB = Component(name="db", kind="database", image="a", aliases=("my_db", "172.20.0.2"))

@@ -6,7 +6,8 @@ from iarnet.analysis.engine import analyze
 from iarnet.analysis.in_memory_source_tree import InMemorySourceTree
 from iarnet.models.component import Volume
 from iarnet.models.container import ContainerOptions
-from iarnet.providers.docker.container_spec import has_implicit_volumes, list_volume_mounts
+from iarnet.providers.container_inputs import list_volume_mounts
+from iarnet.providers.docker.container_spec import has_implicit_volumes
 from tests.unit.planning.test_diff import spec
 
 

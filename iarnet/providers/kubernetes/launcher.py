@@ -1,0 +1,122 @@
+"""The API writes that deploy an instance. After a crash between any two of them, the next attempt continues."""
+
+from collections.abc import Sequence
+
+from iarnet.errors import SpecMismatch
+from iarnet.models.instance import InstanceSpec
+from iarnet.providers.base import SecretReader
+from iarnet.providers.container_inputs import VolumeMount
+from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.claims import ensure_claim, list_claim_mounts
+from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
+from iarnet.providers.kubernetes.controllers import (
+    CONTROLLER_KINDS,
+    Workload,
+    build_controller,
+    build_dependent_metadata,
+    build_scale_patch,
+    read_identity,
+)
+from iarnet.providers.kubernetes.images import PodImage
+from iarnet.providers.kubernetes.kinds import Object, get_kind
+from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL
+from iarnet.providers.kubernetes.namespaces import ensure_namespace
+from iarnet.providers.kubernetes.pod_data import PodData, resolve_pod_data
+from iarnet.providers.kubernetes.pod_network import add_pod_networking
+from iarnet.providers.kubernetes.pod_template import build_pod_template
+from iarnet.providers.kubernetes.workloads import WorkloadView
+from iarnet.runtime import fault_injection
+
+
+async def create_workload(view: WorkloadView, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> Workload:
+    """Create an instance's namespace, claims and controller unless they exist, without starting it.
+
+    The controller comes before its Secret and ConfigMap, so that it can own them from the start.
+
+    Raises:
+        SpecMismatch: A name belongs to an unmanaged object, or to a controller with another spec.
+    """
+    cluster, names = view.cluster, view.cluster.names
+    mounts = await list_claim_mounts(cluster, spec, image.volume_paths)
+    manifest = await _build_manifest(cluster, spec, image, mounts, secrets)
+    await ensure_namespace(cluster, spec.app)
+    fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
+    for mount in mounts:
+        await ensure_claim(cluster, spec, mount)
+        fault_injection.crash_if_fault_armed("kubernetes.claim.created")
+    try:
+        controller = await cluster.create_owned(manifest)
+    except SpecMismatch:
+        raise cluster.build_foreign_error(manifest, needed_by=spec.name) from None
+    fault_injection.crash_if_fault_armed("kubernetes.controller.created")
+    identity = read_identity(controller, cluster.provider_id)
+    if identity is None or is_terminating(controller):
+        raise SpecMismatch(
+            f"{spec.name} needs the name of {controller['kind']} {names.controller(spec.name)}, which is being "
+            "deleted or was changed outside IARNet.",
+            where=f"provider {cluster.provider_id}",
+            component=spec.component,
+            hint=f"Check it with `{format_describe_command(controller)}`, delete it, and try again.",
+        )
+    # If another process has created it, the cache may not show it yet.
+    await cluster.cache.observe_write(get_kind(controller), controller)
+    return view.get(spec.name) or Workload(identity, controller, ())
+
+
+async def write_pod_data(
+    cluster: Cluster, workload: Workload, spec: InstanceSpec, image: PodImage, secrets: SecretReader
+) -> None:
+    """Write the Secret and the ConfigMap that an instance's pod refers to."""
+    data = await _resolve_data(cluster, spec, image, secrets)
+    metadata = build_dependent_metadata(workload.controller)
+    if data.secret:
+        await cluster.apply_owned(data.build_secret(metadata))
+    if data.config:
+        await cluster.apply_owned(data.build_config_map(metadata))
+    fault_injection.crash_if_fault_armed("kubernetes.secret.applied")
+
+
+async def start_workload(cluster: Cluster, workload: Workload) -> set[str]:
+    """Give a controller a new pod now, regardless of any restart back-off. Return the UIDs of the replaced pods."""
+    controller, metadata = workload.controller, workload.controller["metadata"]
+    if not workload.is_started:
+        patch = build_scale_patch(controller, is_started=True)
+        await cluster.client.patch(get_kind(controller), metadata["namespace"], metadata["name"], patch)
+        fault_injection.crash_if_fault_armed("kubernetes.controller.started")
+    elif workload.pod:
+        await cluster.delete(workload.pod)
+    return {pod["metadata"]["uid"] for pod in workload.pods}
+
+
+async def require_no_foreign_controller(cluster: Cluster, name: str) -> None:
+    """Raise `SpecMismatch` if an unmanaged controller has the name of an instance's controller."""
+    namespace, selector = cluster.names.shared_namespace or None, f"metadata.name={cluster.names.controller(name)}"
+    for kind in CONTROLLER_KINDS:
+        for found in await cluster.client.list(kind, namespace, fields=selector):
+            if not (cluster.names.owns(found) and read_identity(found, cluster.provider_id)):
+                raise cluster.build_foreign_error(found, needed_by=name)
+
+
+async def _build_manifest(
+    cluster: Cluster, spec: InstanceSpec, image: PodImage, mounts: Sequence[VolumeMount], secrets: SecretReader
+) -> Object:
+    data, names = await _resolve_data(cluster, spec, image, secrets), cluster.names
+    template = build_pod_template(spec, data, image=image, mounts=mounts, names=names, options=cluster.options)
+    add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
+    return build_controller(spec, template, (mount.key for mount in mounts), names)
+
+
+async def _resolve_data(cluster: Cluster, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> PodData:
+    addresses = {
+        int(index): service["spec"]["clusterIP"]
+        for service in await _list_services(cluster, spec.app)
+        if (index := service["metadata"]["labels"].get(ADDRESS_INDEX_LABEL, "")).isdecimal()
+    }
+    data = await resolve_pod_data(spec, secrets, cluster.names.controller(spec.name), addresses)
+    if image.docker_config:
+        data.add_pull_credentials(image.docker_config)
+    return data
+
+
+async def _list_services(cluster: Cluster, app: str) -> Sequence[Object]:
+    return (await cluster.watch(kinds.SERVICE)).list(labels=cluster.names.selector(app))

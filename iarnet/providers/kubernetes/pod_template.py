@@ -1,0 +1,272 @@
+"""Conversion of an `InstanceSpec` to a pod template. Pure."""
+
+import json
+import math
+import re
+from collections.abc import Sequence
+
+from iarnet.config.kubernetes import KubernetesOptions
+from iarnet.errors import ProviderRefused
+from iarnet.models.component import HEALTH_CHECK_HOST, HealthCheck
+from iarnet.models.instance import InstanceSpec
+from iarnet.models.volume import build_volume_key
+from iarnet.providers.container_inputs import VolumeMount
+from iarnet.providers.kubernetes.images import PodImage
+from iarnet.providers.kubernetes.kinds import Object
+from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
+from iarnet.providers.kubernetes.pod_data import PodData
+
+CONTAINER_OPTIONS = (
+    *("extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin", "stop_grace_period_s", "drain_timeout_s"),
+    *("read_only", "tmpfs", "code_volumes", "shm_bytes", "sysctls", "groups", "cap_drop", "runtime", "labels"),
+)
+"""The fields of `ContainerOptions` that a pod can honor."""
+
+_HOST_TOPOLOGY = "kubernetes.io/hostname"
+_BURST_MILLIS = 1000
+# IARNet reports a slow start before the kubelet restarts the container for it.
+_STARTUP_MARGIN_S = 30
+# Any fixed group works: the kubelet gives the volumes to it, and adds the container's user to it.
+_VOLUME_GROUP = 10001
+# PostgreSQL and MySQL refuse a data directory that has the file system's `lost+found` in it.
+_VOLUME_DIRECTORY = "data"
+_USER = re.compile(r"(root|[0-9]{1,9})(?::(root|[0-9]{1,9}))?")
+_TMPFS_SIZE = re.compile(r"size=([0-9]+)([kmg]?)", re.IGNORECASE)
+_TMPFS_DEFAULTS = ("", "rw", "exec", "mode=1777", "mode=777", "mode=0777")
+
+
+def build_pod_template(
+    spec: InstanceSpec,
+    data: PodData,
+    *,
+    image: PodImage,
+    mounts: Sequence[VolumeMount],
+    names: KubernetesNames,
+    options: KubernetesOptions,
+) -> Object:
+    """Return a controller's `spec.template`, without what `add_pod_networking` adds.
+
+    The spec must have passed `check_supported`.
+    """
+    claims = {mount.key: f"volume-{index}" for index, mount in enumerate(mounts)}
+    memory = _list_memory_directories(spec)
+    container = {
+        "name": CONTAINER_NAME,
+        "image": image.reference,
+        "command": data.command,
+        "args": data.args,
+        "workingDir": spec.working_dir,
+        "env": data.env,
+        "resources": _build_resources(spec, options.gpu_resource),
+        "securityContext": _build_container_security(spec),
+        "volumeMounts": [
+            *(
+                {"name": claims[m.key], "mountPath": m.path, "subPath": _VOLUME_DIRECTORY, "readOnly": m.read_only}
+                for m in mounts
+            ),
+            *({"name": f"memory-{index}", "mountPath": path} for index, path in enumerate(memory)),
+            *data.mounts,
+        ],
+        "tty": spec.container.tty,
+        "stdin": spec.container.stdin,
+        **_build_probes(spec, data.probe_command),
+    }
+    pull_secrets = [*options.pull_secrets, *([data.source] if data.has_pull_credentials else [])]
+    pod = {
+        "containers": [_omit_empty(container)],
+        "volumes": [
+            *(
+                {"name": name, "persistentVolumeClaim": {"claimName": names.claim(spec.app, key)}}
+                for key, name in claims.items()
+            ),
+            *(
+                {"name": f"memory-{index}", "emptyDir": _omit_empty({"medium": "Memory", "sizeLimit": size})}
+                for index, size in enumerate(memory.values())
+            ),
+            *data.volumes,
+        ],
+        "restartPolicy": "Never" if spec.kind == "job" else "Always",
+        "terminationGracePeriodSeconds": math.ceil(spec.container.stop_grace_period_s),
+        "automountServiceAccountToken": False,
+        # The sandbox's process becomes PID 1, which reaps zombies and leaves the program its default signal handlers.
+        "shareProcessNamespace": spec.container.init,
+        "securityContext": _build_pod_security(spec, has_claims=bool(claims)),
+        "runtimeClassName": spec.container.runtime,
+        "hostAliases": [{"ip": ip, "hostnames": [host]} for host, ip in spec.container.extra_hosts.items()],
+        "dnsConfig": _build_dns_config(spec),
+        "imagePullSecrets": [{"name": name} for name in pull_secrets],
+        "nodeSelector": options.node_selector
+        | ({"kubernetes.io/arch": image.architecture} if image.architecture else {}),
+        "tolerations": options.pod_tolerations,
+        "affinity": _build_affinity(spec, names),
+    }
+    volume_labels = {names.volume_label(spec.app, key): "mounted" for key in _list_declared_keys(spec)}
+    # As real labels or annotations, a repository's could select foreign Services or configure the cluster's add-ons.
+    user_labels = {"iarnet.labels": json.dumps(spec.container.labels)} if spec.container.labels else {}
+    metadata = {
+        "labels": names.instance_labels(spec) | volume_labels,
+        "annotations": {NAME_ANNOTATION: spec.name} | user_labels,
+    }
+    return {"metadata": metadata, "spec": _omit_empty(pod)}
+
+
+def check_supported(spec: InstanceSpec) -> None:
+    """Raise `ProviderRefused` if the spec has a value that a pod cannot honor."""
+    if refusal := _find_refusal(spec):
+        problem, advice = refusal
+        raise ProviderRefused(
+            f"{spec.component} {problem}, which is not possible on Kubernetes.",
+            where=spec.name,
+            component=spec.component,
+            hint=f"{advice}, or run the component on a Docker provider.",
+        )
+
+
+def is_probed_by_connection(check: HealthCheck) -> bool:
+    """Return whether the kubelet only connects for this HTTP check, because it would fail the 4xx that pass it."""
+    return check.type == "http" and check.min_failure_status > 400
+
+
+def get_probe_port(check: HealthCheck, spec_ports: Sequence[tuple[int, str]]) -> int | None:
+    """Return the port of a check, which defaults to the first TCP port among pairs of port and protocol."""
+    return check.port or next((port for port, protocol in spec_ports if protocol == "tcp"), None)
+
+
+def _find_refusal(spec: InstanceSpec) -> tuple[str, str] | None:
+    options = spec.container
+    tmpfs = (each for text in options.tmpfs.values() for each in text.split(","))
+    unsupported = {
+        ("sets {}", "Remove the setting"): (
+            name for name in options.model_dump(exclude_defaults=True) if name not in CONTAINER_OPTIONS
+        ),
+        ("runs as the user {}", "Use a numeric ID such as 1000:1000"): (
+            user for user in [spec.user] if user and not _USER.fullmatch(user)
+        ),
+        ("joins the group {}", "Use a numeric ID"): (group for group in options.groups if not group.isdecimal()),
+        ("needs the repository's files in the writable volume at {}", "Mount them read-only"): (
+            volume.path for volume in spec.volumes if volume.seed
+        ),
+        ("sets the owner of the file {}", "Remove its uid and gid"): (f.path for f in spec.files if f.uid or f.gid),
+        ("maps {} to the engine's host", "Give it an IP address"): (
+            host for host, address in options.extra_hosts.items() if address == "host-gateway"
+        ),
+        ("sets the tmpfs option {}", "Remove the option"): (
+            each for each in tmpfs if each not in _TMPFS_DEFAULTS and not _TMPFS_SIZE.fullmatch(each)
+        ),
+    }
+    for (problem, advice), values in unsupported.items():
+        if value := next(values, None):
+            return problem.format(value), advice
+    return None
+
+
+def _list_memory_directories(spec: InstanceSpec) -> dict[str, str | None]:
+    """Return the size limit of each in-memory directory, by path."""
+
+    def parse_size(text: str) -> str | None:
+        match = _TMPFS_SIZE.search(text)
+        return match[1] + (f"{match[2].upper()}i" if match[2] else "") if match else None
+
+    shared_memory = {"/dev/shm": str(spec.container.shm_bytes)} if spec.container.shm_bytes else {}
+    return {**shared_memory, **{path: parse_size(text) for path, text in spec.container.tmpfs.items()}}
+
+
+def _build_resources(spec: InstanceSpec, gpu_resource: str) -> Object:
+    resources = spec.resources
+    fixed = {"memory": resources.memory_bytes, gpu_resource: math.ceil(resources.gpu_millis / 1000)}
+    both = {name: str(amount) for name, amount in fixed.items() if amount}
+    # As on Docker, the request is the share under contention, and an instance may burst to a full core.
+    return {
+        "requests": {"cpu": f"{resources.cpu_millis}m", **both},
+        "limits": {"cpu": f"{max(_BURST_MILLIS, resources.cpu_millis)}m", **both},
+    }
+
+
+def _build_container_security(spec: InstanceSpec) -> Object:
+    user, _, group = (spec.user or "").replace("root", "0").partition(":")
+    return _omit_empty(
+        {
+            "allowPrivilegeEscalation": False,
+            "capabilities": _omit_empty({"drop": ["ALL"], "add": list(spec.capabilities)}),
+            "readOnlyRootFilesystem": spec.container.read_only,
+            "runAsUser": int(user) if user else None,
+            "runAsGroup": int(group) if group else None,
+            "runAsNonRoot": int(user) > 0 if user else None,
+        }
+    )
+
+
+def _build_pod_security(spec: InstanceSpec, *, has_claims: bool) -> Object:
+    # As on Docker, an unprivileged program may listen on any port.
+    sysctls = {"net.ipv4.ip_unprivileged_port_start": "0"} | spec.container.sysctls
+    return _omit_empty(
+        {
+            "seccompProfile": {"type": "RuntimeDefault"},
+            "sysctls": [{"name": name, "value": value} for name, value in sysctls.items()],
+            "supplementalGroups": [int(group) for group in spec.container.groups],
+            **({"fsGroup": _VOLUME_GROUP, "fsGroupChangePolicy": "OnRootMismatch"} if has_claims else {}),
+        }
+    )
+
+
+def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
+    check = spec.health
+    if check is None or check.type == "none" or spec.kind == "job":
+        return {}
+    probe = _build_probe_handler(spec, check, command) | {"timeoutSeconds": math.ceil(check.timeout_s)}
+    periodic = probe | {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
+    startup = probe | {"periodSeconds": 1, "failureThreshold": math.ceil(check.start_period_s) + _STARTUP_MARGIN_S}
+    return {"startupProbe": startup, "readinessProbe": periodic, "livenessProbe": periodic}
+
+
+def _build_probe_handler(spec: InstanceSpec, check: HealthCheck, command: list[str]) -> Object:
+    if check.type == "command":
+        return {"exec": {"command": command}}
+    port = get_probe_port(check, [(binding.port, binding.protocol) for binding in spec.ports])
+    if port is None:
+        raise ProviderRefused(
+            f"Neither {spec.component} nor its {check.type} health check has a TCP port.",
+            where=spec.name,
+            component=spec.component,
+            hint=f"Set one with `iarnet retry {spec.app} --set {spec.component}.health.port=…`.",
+        )
+    if check.type == "grpc":
+        return {"grpc": {"port": port, "service": check.service or ""}}
+    if check.type == "tcp" or is_probed_by_connection(check):
+        return {"tcpSocket": {"port": port}}
+    return {
+        "httpGet": {"port": port, "path": check.path, "httpHeaders": [{"name": "Host", "value": HEALTH_CHECK_HOST}]}
+    }
+
+
+def _build_dns_config(spec: InstanceSpec) -> Object:
+    pairs = (option.partition(":") for option in spec.container.dns_options)
+    options = [_omit_empty({"name": name, "value": value or None}) for name, _, value in pairs]
+    return _omit_empty({"searches": list(spec.container.dns_search), "options": options})
+
+
+def _build_affinity(spec: InstanceSpec, names: KubernetesNames) -> Object:
+    """Spread the replicas of a component, and keep the pods that share a ReadWriteOnce claim on one node."""
+
+    def select(labels: dict[str, str]) -> Object:
+        return {"labelSelector": {"matchLabels": labels}, "topologyKey": _HOST_TOPOLOGY}
+
+    def prefer(terms: list[Object]) -> Object:
+        weighted = [{"weight": 100, "podAffinityTerm": term} for term in terms]
+        return _omit_empty({"preferredDuringSchedulingIgnoredDuringExecution": weighted})
+
+    shared = [select({names.volume_label(spec.app, key): "mounted"}) for key in _list_declared_keys(spec)]
+    if not shared:
+        return {"podAntiAffinity": prefer([select(names.selector(spec.app, spec.component))])}
+    # The scheduler counts only pods that match all required terms, so a second one would cancel the first.
+    return {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": shared[:1], **prefer(shared[1:])}}
+
+
+def _list_declared_keys(spec: InstanceSpec) -> list[str]:
+    """Return the keys of the declared volumes. Those of other components come first: they are shared."""
+    volumes = sorted(spec.volumes, key=lambda volume: volume.owner_component is None)
+    return list(dict.fromkeys(build_volume_key(spec.component, volume) for volume in volumes))
+
+
+def _omit_empty(fields: Object) -> Object:
+    return {key: value for key, value in fields.items() if value not in (None, [], {})}

@@ -1,0 +1,84 @@
+"""Waiting for an instance's readiness, which the kubelet probes and the watch cache reports."""
+
+import asyncio
+from contextlib import suppress
+
+from iarnet.errors import InstanceExited
+from iarnet.models.component import HealthCheck
+from iarnet.models.edge import DependencyCondition
+from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
+from iarnet.providers.kubernetes.controllers import Workload
+from iarnet.providers.kubernetes.start_failures import read_last_warning, wait_for_start
+from iarnet.providers.kubernetes.workloads import WorkloadView
+from iarnet.providers.readiness import JOB_TIMEOUT_S, build_disappeared_error, build_exit_error, build_timeout_error
+
+# An instance without a health check is ready after running this long. The kubelet notices an exit within a second.
+_MIN_UPTIME_S = 2.0
+
+
+async def wait_until_ready(view: WorkloadView, spec: InstanceSpec, condition: DependencyCondition) -> Instance:
+    """Wait until the instance meets `condition`, and return it. Raises as `Provider.wait_ready` does.
+
+    The kubelet restarts a container at once after its first exit, so only the second is a failure.
+    """
+    check = spec.health or HealthCheck(type="none")
+
+    def find_settled() -> Workload | None:
+        if (workload := view.get(spec.name)) is None:
+            raise build_disappeared_error(spec)
+        return workload if _meets_condition(spec, workload, condition) else None
+
+    await wait_for_start(view, spec.name)
+    timeout_s = JOB_TIMEOUT_S if condition == "completed" else check.start_period_s
+    try:
+        async with asyncio.timeout(timeout_s):
+            while True:
+                workload = await view.cluster.cache.wait_for(find_settled, timeout_s=timeout_s)
+                if condition != "healthy" or await _confirm_health(view, workload, check):
+                    return workload.instance
+    except TimeoutError:
+        current = view.get(spec.name)
+        detail = await read_last_warning(view, current.pod) if current and current.pod else ""
+        raise build_timeout_error(spec, check, condition, detail or "its readiness probe has not passed") from None
+
+
+async def probe_workload(view: WorkloadView, workload: Workload, check: HealthCheck) -> ProbeResult:
+    """Return the result of an instance's health check."""
+    instance = workload.instance
+    if instance.state != "running":
+        state = instance.exit_description if instance.exit_code is not None else instance.message or instance.state
+        return ProbeResult(ready=False, running=False, detail=state)
+    if check.type == "none":
+        return ProbeResult(ready=True, detail="running")
+    verdict = "passes" if workload.is_ready else "fails"
+    return ProbeResult(ready=workload.is_ready, detail=f"the pod {verdict} its readiness probe")
+
+
+def _meets_condition(spec: InstanceSpec, workload: Workload, condition: DependencyCondition) -> bool:
+    instance = workload.instance
+    if instance.state != "exited":
+        return workload.is_ready if condition == "healthy" else (condition, instance.state) == ("started", "running")
+    if instance.exit_code is None:
+        hint = f"Run `iarnet retry {spec.app}` to start it again."
+        raise InstanceExited(f"{spec.component} was stopped.", component=spec.component, where=spec.name, hint=hint)
+    if condition == "completed" and instance.exit_code == 0:
+        return True
+    if workload.is_crash_looping:
+        raise build_exit_error(spec, instance, condition, "CrashLoopBackOff")
+    if workload.is_job or not workload.is_started:
+        raise build_exit_error(spec, instance, condition, instance.message)
+    return False
+
+
+async def _confirm_health(view: WorkloadView, workload: Workload, check: HealthCheck) -> bool:
+    """Check what the kubelet's readiness does not show."""
+    if check.type != "none":
+        return True
+
+    def has_changed() -> bool:
+        current = view.get(workload.identity.name)
+        return current is None or not current.is_ready or current.run_id != workload.run_id
+
+    with suppress(TimeoutError):
+        return not await view.cluster.cache.wait_for(has_changed, timeout_s=_MIN_UPTIME_S)
+    return True
