@@ -237,7 +237,7 @@ async def _build_services(provider: Provider, op_input: OperationInput) -> list[
         return []
     if provider.info.capabilities.native_services:
         pending = {"app": app, "provider_id": provider.info.id, "address": PENDING_ADDRESS, "subnet": PENDING_ADDRESS}
-        return [Service(**dict(port), **pending) for port in ports]
+        return [Service(**dict(port), **pending, is_native=True) for port in ports]
     address_count = max(port.address_index for port in ports) + 1
     network = await require_app_networks(provider).ensure_network(app, address_count, network_size)
     location = {"app": app, "provider_id": provider.info.id, "subnet": network.subnet, "bridge": network.bridge}

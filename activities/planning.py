@@ -62,6 +62,7 @@ from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
 
+_INGRESS_HTTPS_PORT = 443
 _MAX_PLAN_BYTES = 1_500_000
 _SELECTION_LEASE_S = 60.0
 
@@ -317,6 +318,8 @@ class PlanningActivities:
     ) -> NetworkPlan:
         domains = await self._store.domains.list(prepare.request.app)
         own = (s.info.id for s in self._candidate_providers(snapshot) if s.info.origin == "internal")
+        used = [snapshot.states[id].info.capabilities for id in placement.provider_ids]
+        https_port = _INGRESS_HTTPS_PORT if len(used) == 1 and used[0].native_services else self._https_port
         return await self._networking.plan(
             NetworkingRequest(
                 revision=revision,
@@ -325,7 +328,7 @@ class PlanningActivities:
                 scope=scope,
                 owner=self._owner,
                 epoch=prepare.deployment.epoch,
-                public_urls=partial(https_urls_by_port, domains=domains, https_port=self._https_port),
+                public_urls=partial(https_urls_by_port, domains=domains, https_port=https_port),
                 dry_run=prepare.dry_run,
                 rolling_back=prepare.compensation,
                 controller_ids=[id for id in own if id not in prepare.request.avoid_providers],

@@ -23,6 +23,7 @@ from api.views.domains import DomainView, DomainViewBuilder, check_certificate_o
 from iarnet.errors import AlreadyExists, GatewayError, InvalidCertificate, InvalidComponent, InvalidInput
 from iarnet.models.base import Value
 from iarnet.models.domains import Certificate, Domain
+from iarnet.models.traffic import is_served_natively
 
 router = APIRouter(prefix="/api/v1/communication", tags=["communication"])
 
@@ -175,10 +176,13 @@ async def _create_view_builder(context: ApiContext) -> DomainViewBuilder:
         domain_errors = await context.gateway.domain_errors() if context.gateway else {}
     except GatewayError as error:
         ingress_errors, domain_errors = dict.fromkeys((context.http_port, context.https_port), error.message), {}
+    services = await context.store.traffic.list_services()
+    apps = {service.app for service in services if service.is_native}
     return DomainViewBuilder(
         http_port=context.http_port,
         https_port=context.https_port,
         ingress_errors=ingress_errors,
         domain_errors=domain_errors,
         now=context.clock(),
+        native_apps={app for app in apps if is_served_natively([s for s in services if s.app == app])},
     )

@@ -54,7 +54,10 @@ async def list_endpoints(context: ContextDep, app: AppFilterQuery = None) -> End
     await check_app_exists(context.store, app)
     traffic = context.store.traffic
     loads, problem = await _fetch_loads(context.gateway)
-    found = build_endpoint_views(await traffic.list_endpoints(app), await traffic.list_services(app), loads)
+    services = await traffic.list_services(app)
+    if clusters := sorted({service.provider_id for service in services if service.is_native}):
+        problem = problem or f"The Kubernetes Services on {', '.join(clusters)} do not report load or health."
+    found = build_endpoint_views(await traffic.list_endpoints(app), services, loads)
     return EndpointList(endpoints=found, problem=problem)
 
 

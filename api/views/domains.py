@@ -1,6 +1,6 @@
 """Read models and validation of domains."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Literal
 
@@ -42,7 +42,7 @@ class DomainViewBuilder:
     """Builds domain views from the gateway's current errors.
 
     The errors are keyed by ingress port and by domain. An empty domain error means that the gateway has not loaded
-    the domain's certificate yet.
+    the domain's certificate yet. The domains of `native_apps` are served by their cluster, on the default ports.
     """
 
     def __init__(
@@ -53,12 +53,14 @@ class DomainViewBuilder:
         ingress_errors: Mapping[int, str],
         domain_errors: Mapping[str, str],
         now: datetime,
+        native_apps: Collection[str] = (),
     ) -> None:
         self._http_port = http_port
         self._https_port = https_port
         self._ingress_errors = ingress_errors
         self._domain_errors = domain_errors
         self._now = now
+        self._native_apps = native_apps
 
     def build(self, domain: Domain, certificate: Certificate | None) -> DomainView:
         """Return the view of a domain with its stored certificate."""
@@ -69,7 +71,7 @@ class DomainViewBuilder:
         state = "failed" if problem else "ready" if used or not tls else "waiting"
         return DomainView(
             **domain.model_dump(exclude={"problem"}),
-            url=self._url(domain.host, tls=tls),
+            url=self._url(domain, tls=tls),
             state=state,
             problem=problem,
             warning=self._warning(domain, certificate),
@@ -78,9 +80,11 @@ class DomainViewBuilder:
 
     def _problem(self, domain: Domain, certificate: Certificate | None) -> str:
         """Describe why the domain is not served. A failed renewal counts only once the certificate expires."""
-        ports = [self._https_port] if certificate else []
+        ports = [*([self._https_port] if certificate else []), self._http_port]
         port_errors = dict.fromkeys(
-            self._ingress_errors[port] for port in (*ports, self._http_port) if port in self._ingress_errors
+            self._ingress_errors[port]
+            for port in ports
+            if port in self._ingress_errors and domain.app not in self._native_apps
         )
         rejections = [reason] if (reason := self._domain_errors.get(domain.host)) else []
         if certificate is None or certificate.not_after <= self._now:
@@ -98,9 +102,11 @@ class DomainViewBuilder:
             return f"The certificate expires at {certificate.not_after:%Y-%m-%d %H:%M} UTC. Upload a new one."
         return ""
 
-    def _url(self, host: str, *, tls: bool) -> str:
+    def _url(self, domain: Domain, *, tls: bool) -> str:
         scheme, port, default_port = ("https", self._https_port, 443) if tls else ("http", self._http_port, 80)
-        return f"{scheme}://{host}" + ("" if port == default_port else f":{port}")
+        return f"{scheme}://{domain.host}" + (
+            "" if port == default_port or domain.app in self._native_apps else f":{port}"
+        )
 
 
 def _expiry_errors(certificate: Certificate | None) -> list[str]:

@@ -22,6 +22,7 @@ from iarnet.models.traffic import (
 )
 from iarnet.planning.route_resolution import ResolvedRoute, RouteResolver
 
+_NATIVE_NOTE = "served by a Kubernetes Service, which has no traffic statistics"
 EXTERNAL_ENDPOINT_PREFIX = "external-"
 
 
@@ -174,7 +175,7 @@ def _derived_route_view(
         id=service.name,
         derived=True,
         to=(RouteBackend(component=service.component, port=service.port),),
-        notes=(bind_error,) if bind_error else (),
+        notes=tuple(filter(None, (bind_error, _NATIVE_NOTE if service.is_native else ""))),
         **_service_addresses(service, hosts),
     )
 

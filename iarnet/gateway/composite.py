@@ -10,7 +10,7 @@ from iarnet.gateway.combined_stats import combine_breakers, combine_loads, combi
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.instance import Instance
-from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic
+from iarnet.models.traffic import CircuitBreakerStatus, EndpointLoad, Service, ServiceTraffic, is_served_natively
 from iarnet.models.tunnels import TunnelGateway
 from iarnet.providers.base import LOCAL_PROVIDER_ID
 from iarnet.store.base import TrafficRepository
@@ -107,8 +107,11 @@ class CompositeGateway:
         If an app has several gateways, those on lost providers are left to catch up.
         """
         affected = self._gateways()
-        if app:  # the local gateway also handles the app's domains
-            ids = {self._local, *(service.provider_id for service in await self._traffic.list_services(app))}
+        if app:
+            services = await self._traffic.list_services(app)
+            ids = {service.provider_id for service in services}
+            if not is_served_natively(services):
+                ids.add(self._local)  # it also handles the app's domains
             if self._mesh:
                 ids -= await self._mesh.prepare_refresh(app)
             affected = {id: gateway for id, gateway in affected.items() if id in ids}

@@ -1,5 +1,6 @@
 """Traffic routing: stable services, their changing endpoints, routes and traffic statistics."""
 
+from collections.abc import Sequence
 from typing import Annotated, Literal
 
 from pydantic import Field, StringConstraints
@@ -61,6 +62,7 @@ class Service(ServedPort):
     """A served port bound to a stable `address`, which accepts traffic only from the app's `subnet` and `bridge`.
 
     `public_host` is where `host_port` is reached, if not on the provider's host: a cluster node or a load balancer.
+    With `is_native`, the platform carries the traffic itself: there is no proxy, and there are no statistics.
     """
 
     app: AppName
@@ -69,11 +71,17 @@ class Service(ServedPort):
     subnet: str
     bridge: str = ""
     public_host: str = ""
+    is_native: bool = False
 
     @property
     def name(self) -> str:
         """The service's key on its provider: `{app}/{component}/{port}/{transport}`."""
         return f"{self.app}/{self.component}/{self.port}/{self.transport}"
+
+
+def is_served_natively(services: Sequence[Service]) -> bool:
+    """Return whether an app's services are all on one provider without a proxy, which then serves its domains too."""
+    return len({service.provider_id for service in services}) == 1 and services[0].is_native
 
 
 EndpointState = Literal["active", "suspended", "draining", "held"]

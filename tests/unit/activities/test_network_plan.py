@@ -48,7 +48,7 @@ class World:
 
     def __init__(self, store: SqlStore) -> None:
         self.store = store
-        self.providers = {id: MemoryProvider(id) for id in "pqr"}
+        self.providers = {id: self.create_provider(id) for id in "pqr"}
         self.served: dict[str, tuple[ServedPort, ...]] = {}
         self.routes: tuple[Route, ...] = ()
         self.lost: set[str] = set()
@@ -68,6 +68,9 @@ class World:
         self._planner = NetworkPlanner(
             registry, HostPortAllocator(store.ledger, range(20_000, 20_010)), self._is_reachable
         )
+
+    def create_provider(self, id: str) -> MemoryProvider:
+        return MemoryProvider(id)
 
     async def _is_reachable(self, provider: ProviderInfo) -> bool:
         return provider.id not in self.behind_nat
@@ -149,7 +152,9 @@ class World:
         assert op.provider_id not in self.lost
         if op.kind == "serve":
             published = [port.host_port for port in op.serves if port.host_port]
-            assert len(published) == len(set(published)), "a host port has one holder"
+            capabilities = self.providers[op.provider_id].info.capabilities
+            has_load_balancers = capabilities.native_services and not capabilities.host_port_range
+            assert has_load_balancers or len(published) == len(set(published)), "a host port has one holder"
             self.served[op.provider_id] = op.serves
             self._admitted.update(op.admits)
         elif op.kind == "deploy" and op.spec:
