@@ -92,7 +92,7 @@ def create_engine(host: Host, template: Path | None = None) -> Iterator[Engine]:
     When the block or the calling process ends, all processes on the host are killed and the engine's data is removed.
     """
     with ExitStack() as stack:
-        engine = Engine(host, _create_directory(stack))
+        engine = Engine(host, create_data_directory(stack))
         with open(host.netns, "rb") as namespace:
             reaper = subprocess.Popen(
                 [sys.executable, "-Sm", "cluster.reaper", str(namespace.fileno()), engine.directory],
@@ -148,7 +148,7 @@ def _create_template(source_url: str, images: list[str], template: Path) -> None
         (engine.directory / "data").rename(template)
 
 
-def _create_directory(stack: ExitStack) -> Path:
+def create_data_directory(stack: ExitStack) -> Path:
     """Create a directory that is locked as long as `stack` lives, after removing what nobody uses any more.
 
     It is in the cache, because hard links need one file system and a socket needs a short path.

@@ -1,4 +1,4 @@
-"""Hosts in network namespaces, with a NAT router and without any link to the machine's own network.
+"""Hosts in network namespaces, with a NAT router. They have no link to the machine unless one is requested.
 
 The namespaces have no names. They disappear with their last process, also after a killed run.
 """
@@ -102,14 +102,39 @@ class Internet:
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
+        self._subnet = "10.130.0"
         self._count = 0
         self._switch = Host(create_namespace(stack))
         self._switch.run("ip", "link", "add", "br0", "up", "type", "bridge")
 
+    def connect_machine(self) -> str:
+        """Link the machine to the bridge, before any host is added, and return the machine's address.
+
+        The bridge gets a subnet of 10.132.0.0/16 that the machine does not use. The link disappears with the bridge.
+        """
+        assert not self._count
+        for index in range(256):
+            subnet, interface = f"10.132.{index}", f"iarnet-link{index}"
+            if run_program("ip", "route", "show", "root", f"{subnet}.0/24"):
+                continue
+            # The name of the interface reserves the subnet against other processes.
+            peer = ("peer", "machine", "netns", self._switch.netns)
+            try:
+                run_program("ip", "link", "add", interface, "up", "type", "veth", *peer)
+            except ClusterError as error:
+                if "File exists" in str(error):
+                    continue
+                raise
+            self._switch.run("ip", "link", "set", "machine", "up", "master", "br0")
+            run_program("ip", "address", "add", f"{subnet}.1/24", "dev", interface)
+            self._subnet, self._count = subnet, 1
+            return f"{subnet}.1"
+        raise ClusterError("Every subnet of 10.132.0.0/16 is in use on this machine.")
+
     def add_host(self) -> Host:
         """Add a host that every other host can reach."""
         self._count += 1
-        ip = f"10.130.0.{self._count}"
+        ip = f"{self._subnet}.{self._count}"
         host = Host(create_namespace(self._stack), ip, ip, (self._switch, f"host{self._count}"))
         _connect(host, "master", "br0")
         return host

@@ -1,15 +1,37 @@
 """Test-only programs from conda-forge, installed with micromamba."""
 
 import shutil
+from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 
 from paths import Stopwatch, cache_directory, exclusive_lock, print_progress, run_logged
 
 VERSIONS = MappingProxyType(
-    {"consul": "1.7.3", "coredns": "1.8.4", "docker-compose": "5.5.1", "etcd": "3.4.16", "nomad": "1.6.3"}
+    {
+        "consul": "1.7.3",
+        "coredns": "1.8.4",
+        "docker-compose": "5.5.1",
+        "etcd": "3.4.16",
+        "kubernetes-client": "1.34.3",
+        "kubernetes-helm": "4.2.0",
+        # From 1.35 on, the kubelet refuses to run on control groups version 1.
+        "kubernetes-server": "1.34.3",
+        "nomad": "1.6.3",
+    }
 )
 """Package name -> pinned version."""
+
+KUBERNETES_PROGRAMS = MappingProxyType(
+    {
+        "kubernetes-server": ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kube-proxy"),
+        "kubernetes-client": ("kubectl",),
+        "kubernetes-helm": ("helm",),
+        "etcd": ("etcd",),
+        "coredns": ("coredns",),
+    }
+)
+"""Package name -> the programs that the test cluster takes from it."""
 
 INSTALL_SECONDS = 900
 
@@ -32,3 +54,18 @@ def ensure_package(name: str) -> Path | None:
             marker.touch()
     print_progress(f"conda   {name} ({watch})")
     return prefix / "bin"
+
+
+def ensure_kubernetes() -> Path | None:
+    """Return a directory with links to the test cluster's programs; None if micromamba is missing."""
+    directory = (
+        cache_directory() / "conda" / "-".join(["kubernetes", *map(VERSIONS.__getitem__, KUBERNETES_PROGRAMS)])
+    )
+    for package, programs in KUBERNETES_PROGRAMS.items():
+        if not (source := ensure_package(package)):
+            return None
+        directory.mkdir(exist_ok=True)
+        for program in programs:
+            with suppress(FileExistsError):
+                (directory / program).symlink_to(source / program)
+    return directory

@@ -5,6 +5,7 @@ Every command uses what is already installed, adds only what is missing and can 
 
 import argparse
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import conda_programs
 import engine
@@ -22,6 +23,7 @@ def main() -> None:
     commands.add_parser("engine-down", help="stop the engine that engine-up started")
     commands.add_parser("host", help="print the engine's DOCKER_HOST value")
     commands.add_parser("cluster", help="install the programs that `make cluster` needs")
+    commands.add_parser("kubernetes", help="install the programs of the test cluster, and print where they are")
     for name in go_programs.PROGRAMS:
         commands.add_parser(name, help=f"build {name} for the tests, and print where it is")
     for name in conda_programs.VERSIONS:
@@ -43,22 +45,31 @@ def main() -> None:
     if arguments.command in conda_programs.VERSIONS:
         print(conda_programs.ensure_package(arguments.command) or sys.exit("micromamba is not installed"))
         return
-    with exclusive_lock("machine"):
+    if arguments.command == "kubernetes":
+        packages.require_programs(packages.FOR_KUBERNETES, packages.EXTRA_PATH)
+        print(conda_programs.ensure_kubernetes() or sys.exit("micromamba is not installed"))
+        return
+    with exclusive_lock("machine"), ThreadPoolExecutor(1) as background:
         if arguments.command == "engine-down":
             engine.stop_engine()
             return
         if arguments.command == "cluster":
             packages.require_programs(packages.FOR_CLUSTER)
             return
+        is_for_tests = arguments.command != "engine-up" and (arguments.tests or arguments.all)
+        # About 200 MB, which are downloaded while the images build.
+        download = background.submit(conda_programs.ensure_kubernetes) if is_for_tests else None
         host = engine.start_engine()
         print_progress(f"engine  {host}")
         if arguments.command == "engine-up":
             return
-        if arguments.tests or arguments.all:
+        if is_for_tests:
             packages.require_programs(packages.FOR_TESTS, packages.EXTRA_PATH)
             for name in go_programs.PROGRAMS if arguments.all else ["pebble"]:
                 go_programs.ensure_programs(name)
         images.ensure_images(host, every=arguments.all, toolchains=arguments.toolchains)
+        if download:
+            download.result()
 
 
 def _running_host() -> str:

@@ -13,16 +13,23 @@ APT_SECONDS = 900
 
 
 FOR_CLUSTER = {"ip": "iproute2", "iptables": "iptables", "sysctl": "procps", "dockerd": "docker.io"}
-FOR_TESTS = {
+FOR_KUBERNETES = {
     "ip": "iproute2",
     "iptables": "iptables",
     "sysctl": "procps",
+    "busybox": "busybox-static",
+    "containerd": "containerd",
+    "runc": "runc",
+    "host-local": "containernetworking-plugins",
     "docker-registry": "docker-registry",
+}
+FOR_TESTS = {
+    **FOR_KUBERNETES,
     "sshd": "openssh-server",
     "initdb": "postgresql-15",
 }
 # Debian installs these programs outside PATH.
-EXTRA_PATH = "/usr/sbin:/usr/lib/postgresql/15/bin"
+EXTRA_PATH = "/usr/sbin:/usr/lib/cni:/usr/lib/postgresql/15/bin"
 
 
 def require_programs(packages: Mapping[str, str], extra_path: str = "") -> None:

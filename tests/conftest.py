@@ -53,11 +53,14 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(scope="session")
-def kubernetes_cluster() -> Iterator["KubernetesCluster"]:
+def kubernetes_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator["KubernetesCluster"]:
     """Provide the cluster that all tests of a run share. A wider fixture than `kube` opens its own `scope()`."""
-    from tests.kubernetes_cluster import open_cluster
+    from tests.kubernetes_cluster import open_shared_cluster
 
-    with open_cluster() as cluster:
+    directory, owner_pid = tmp_path_factory.getbasetemp(), os.getpid()
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        directory, owner_pid = directory.parent, os.getppid()
+    with open_shared_cluster(directory / "kubernetes", owner_pid) as cluster:
         yield cluster
 
 

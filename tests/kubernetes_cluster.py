@@ -3,16 +3,17 @@
 import json
 import os
 import secrets
-import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 from typing import Any
 
+from cluster.hosts import ClusterError
+from cluster.kubernetes.supervisor import ensure_cluster, install_programs, stop_cluster
 from setup.paths import exclusive_lock
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
@@ -38,10 +39,12 @@ class KubernetesCluster:
     Attributes:
         kubeconfig: A self-contained kubeconfig.
         registry: `localhost:PORT`. Pods pull what Docker pushes there by the same name. It also mirrors Docker Hub.
+        programs: The directory with `kubectl` and `helm`.
     """
 
     kubeconfig: Path
     registry: str
+    programs: Path
     _cleanup: ExitStack = field(default_factory=ExitStack, repr=False)
 
     @contextmanager
@@ -73,11 +76,11 @@ class KubernetesCluster:
 
     def kubectl(self, *words: str, stdin: str = "") -> str:
         """Run `kubectl` and return its output; fails the test if it fails."""
-        return self._run("kubectl", words, stdin)
+        return self._run(self.programs / "kubectl", words, stdin)
 
     def helm(self, *words: str) -> str:
         """Run `helm` and return its output; fails the test if it fails."""
-        return self._run("helm", words, "")
+        return self._run(self.programs / "helm", words, "")
 
     def get(self, *words: str) -> Any:
         """Return the parsed output of `kubectl get WORDS`."""
@@ -166,7 +169,7 @@ class KubernetesCluster:
     def _create_directory(self) -> Path:
         return Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
 
-    def _run(self, program: str, words: Sequence[str], stdin: str) -> str:
+    def _run(self, program: str | Path, words: Sequence[str], stdin: str) -> str:
         done = subprocess.run(
             [program, *words],
             env=os.environ | {"KUBECONFIG": str(self.kubeconfig)},
@@ -181,12 +184,42 @@ class KubernetesCluster:
 
 
 @contextmanager
-def open_cluster() -> Iterator[KubernetesCluster]:
-    """Yield the cluster that `IARNET_TEST_KUBECONFIG` and `IARNET_TEST_REGISTRY` name."""
-    if not (kubeconfig := os.environ.get("IARNET_TEST_KUBECONFIG")) or not shutil.which("kubectl"):
-        skip_missing("a Kubernetes cluster")
-    with KubernetesCluster(Path(kubeconfig or ""), os.environ["IARNET_TEST_REGISTRY"]).scope() as cluster:
-        yield cluster
+def open_shared_cluster(directory: Path, owner_pid: int) -> Iterator[KubernetesCluster]:
+    """Yield the cluster in `directory`, which the first caller starts and which ends with the process `owner_pid`.
+
+    `IARNET_TEST_KUBECONFIG` and `IARNET_TEST_REGISTRY` select a test cluster that is already running instead.
+    """
+    programs = _require_programs()
+    if kubeconfig := os.environ.get("IARNET_TEST_KUBECONFIG"):
+        cluster = KubernetesCluster(Path(kubeconfig), os.environ["IARNET_TEST_REGISTRY"], programs)
+    else:
+        running = ensure_cluster(directory, programs, owner_pid=owner_pid)
+        cluster = KubernetesCluster(running.kubeconfig, running.registry, programs)
+    with cluster.scope() as scoped:
+        yield scoped
+
+
+@contextmanager
+def run_private_cluster(directory: Path) -> Iterator[KubernetesCluster]:
+    """Yield a new cluster, for a test that disturbs whole nodes."""
+    programs = _require_programs()
+    try:
+        running = ensure_cluster(directory, programs, owner_pid=os.getpid())
+        with KubernetesCluster(running.kubeconfig, running.registry, programs).scope() as cluster:
+            yield cluster
+    finally:
+        stop_cluster(directory)
+
+
+@cache
+def _require_programs() -> Path:
+    if os.geteuid() != 0:
+        skip_missing("permission to run a Kubernetes cluster (root)")
+    try:
+        return install_programs()
+    except ClusterError as error:
+        skip_missing(f"Kubernetes ({error})")
+        raise
 
 
 def _generate_name() -> str:
