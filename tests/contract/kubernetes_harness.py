@@ -159,7 +159,7 @@ class KubernetesHarness:
 @asynccontextmanager
 async def kubernetes_harness(kube: KubernetesCluster, **options: Any) -> AsyncIterator[KubernetesHarness]:
     """Yield a harness with a unique owner and application, by default with its own namespace and two volumes."""
-    image = await asyncio.to_thread(push_image, kube.kubeconfig, kube.registry, IMAGE)
+    image = await asyncio.to_thread(push_image, kube.kubeconfig, kube.registry, kube.programs, IMAGE)
     if "storage_class" not in options:
         options["storage_class"] = await asyncio.to_thread(kube.create_volumes, 2)
     defaults = {"namespace": "default", "namespace_per_app": "namespace" not in options}
@@ -171,6 +171,6 @@ async def kubernetes_harness(kube: KubernetesCluster, **options: Any) -> AsyncIt
 
 
 @functools.cache
-def push_image(kubeconfig: Path, registry: str, image: str) -> str:
+def push_image(kubeconfig: Path, registry: str, programs: Path, image: str) -> str:
     """Copy an image to the cluster's registry once per process, and return its reference."""
-    return KubernetesCluster(kubeconfig, registry).push_image(image)
+    return KubernetesCluster(kubeconfig, registry, programs).push_image(image)

@@ -5,6 +5,7 @@ The protocol is described in "Efficient detection of changes" in the Kubernetes 
 
 import asyncio
 import contextlib
+import contextvars
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -59,6 +60,7 @@ class WatchCache:
         self.timing = timing or WatchTiming()
         self._watches: dict[object, Watch] = {}
         self._changed = _Signal()
+        self._is_closed = False
         client.observers.append(self)
 
     async def watch(
@@ -76,6 +78,8 @@ class WatchCache:
             ProviderUnavailable: The watch is failing. It keeps retrying in the background.
             PermissionMissing: The watch is not allowed. The next call tries again.
         """
+        if self._is_closed:
+            raise _build_closed_error(self.client)
         namespace = namespace if kind.namespaced else None
         key = (kind, namespace, frozenset((labels or {}).items()), fields)
         if key not in self._watches:
@@ -112,7 +116,7 @@ class WatchCache:
 
     async def aclose(self) -> None:
         """Stop all watches. The client stays open."""
-        watches, self._watches = self._watches, {}
+        watches, self._watches, self._is_closed = self._watches, {}, True
         await asyncio.gather(*(watch.aclose() for watch in watches.values()))
 
 
@@ -220,7 +224,7 @@ class Watch:
 
     async def aclose(self) -> None:
         """Stop the watch. Readers and subscribers get `ProviderUnavailable`."""
-        self._fail(ProviderUnavailable("The connection to the cluster was closed.", where=self._where))
+        self._fail(_build_closed_error(self._client))
         if self._task:
             self._task.cancel()
             await asyncio.wait([self._task])
@@ -250,7 +254,10 @@ class Watch:
         if self._task:
             self._task.cancel()
         self.failure, self._is_current, self._is_open = None, False, False
-        self._task = asyncio.create_task(self._run(), name=f"watch {self.kind.resource}")
+        # The watch outlives the activity that first needs it, so it must not inherit its log context.
+        self._task = asyncio.create_task(
+            self._run(), name=f"watch {self.kind.resource}", context=contextvars.Context()
+        )
 
     async def _run(self) -> None:
         delay_s, must_list = 0.0, True
@@ -391,6 +398,14 @@ def _is_older(version: str, other: str) -> bool:
 def _matches(found: Object, namespace: str | None, labels: Mapping[str, str]) -> bool:
     metadata = found.get("metadata", {})
     return namespace in (None, metadata.get("namespace")) and labels.items() <= (metadata.get("labels") or {}).items()
+
+
+def _build_closed_error(client: KubernetesClient) -> ProviderUnavailable:
+    return ProviderUnavailable(
+        "The connection to the cluster was closed.",
+        where=f"provider {client.provider_id}",
+        hint="The provider was removed or changed, or the node is stopping. Try again.",
+    )
 
 
 def _copy_error(error: IarnetError) -> IarnetError:

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused
+from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import Capacity, MachineCapacity, ResourceKind, Resources
 from iarnet.providers.kubernetes.cluster import Cluster, get_condition
 from iarnet.providers.kubernetes.kinds import NODE, POD, RESOURCE_QUOTA, Kind, Object
@@ -22,6 +23,7 @@ class CapacityReader:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._refused: dict[tuple[Kind, str | None], frozenset[str]] = {}
+        self._requests: dict[tuple[str, str], Resources] = {}
 
     async def read_capacity(self) -> Capacity:
         """Return the capacity of the eligible nodes, within the quotas of a shared namespace.
@@ -46,6 +48,13 @@ class CapacityReader:
         nodes = await self._list_if_allowed(NODE, None)
         return None if nodes is None else select_nodes(nodes, self._cluster.options)
 
+    def _update_requests(self, pods: Sequence[Object]) -> None:
+        """Parse the requests of new and changed pods. Parsing all pods of a large cluster takes about a second."""
+        known, gpu = self._requests, self._cluster.options.gpu_resource
+        self._requests = {
+            _get_revision(pod): known.get(_get_revision(pod)) or sum_pod_requests(pod, gpu) for pod in pods
+        }
+
     async def _list_if_allowed(self, kind: Kind, namespace: str | None, fields: str = "") -> Sequence[Object] | None:
         """Return the objects, or None. A refusal holds until the owner's pods change, so an idle cluster is quiet."""
         activity = frozenset(pod["metadata"]["uid"] for pod in (await self._cluster.watch(POD)).list())
@@ -59,6 +68,7 @@ class CapacityReader:
 
     async def _read_without_nodes(self) -> Capacity:
         pods = (await self._cluster.watch(POD)).list()
+        self._update_requests(pods)
         requested = _add_up(self._group_requests(pods)[1].values())
         unknown: tuple[ResourceKind, ...] = ("cpu_millis", "memory_bytes", "storage_bytes", "gpu_millis")
         return Capacity(
@@ -66,12 +76,13 @@ class CapacityReader:
         )
 
     def _sum_up(self, nodes: Sequence[Object], pods: Sequence[Object]) -> Capacity:
+        self._update_requests(pods)
         pods_by_node = defaultdict(list)
         for pod in pods:
             pods_by_node[pod["spec"].get("nodeName")].append(pod)
         total, available, machines = Resources(), Resources(), []
         for node in nodes:
-            allocatable = parse_resources(node["status"].get("allocatable", {}), self._cluster.options.gpu_resource)
+            allocatable = _read_allocatable(node, self._cluster.options)
             foreign, own = self._group_requests(pods_by_node[node["metadata"]["name"]])
             machines.append(MachineCapacity(allocatable=allocatable.minus(foreign), requested=own))
             total += allocatable
@@ -92,7 +103,7 @@ class CapacityReader:
             if pod.get("status", {}).get("phase") in ("Succeeded", "Failed"):
                 continue
             labels = pod["metadata"].get("labels") or {}
-            requests = sum_pod_requests(pod, self._cluster.options.gpu_resource)
+            requests = self._requests[_get_revision(pod)]
             if self._cluster.names.owns(pod) and NAME_LABEL in labels:
                 own[f"{labels.get(APP_LABEL)}/{labels.get(COMPONENT_LABEL)}"] += requests
             else:
@@ -116,6 +127,17 @@ def select_nodes(nodes: Iterable[Object], options: KubernetesOptions) -> list[Ob
     ]
     architecture = min(map(get_architecture, eligible), default="")
     return [node for node in eligible if get_architecture(node) == architecture]
+
+
+def describe_cluster(info: ProviderInfo, nodes: Sequence[Object] | None, options: KubernetesOptions) -> ProviderInfo:
+    """Return a provider's description with the architecture of its eligible nodes, and whether any has a GPU.
+
+    If the nodes are not visible (None), the node selector names the architecture, and the scheduler looks for GPUs.
+    """
+    has_gpu = nodes is None or any(_read_allocatable(node, options).gpu_millis for node in nodes)
+    architecture = get_architecture(nodes[0]) if nodes else options.node_selector.get(ARCHITECTURE_LABEL)
+    capabilities = info.capabilities.model_copy(update={"gpu": has_gpu})
+    return info.model_copy(update={"capabilities": capabilities, "architecture": architecture or info.architecture})
 
 
 def get_architecture(node: Object) -> str:
@@ -166,6 +188,14 @@ def apply_quotas(capacity: Capacity, quotas: Iterable[Object], gpu_resource: str
     return capacity.model_copy(
         update={"total": limited, "used": limited.minus(free), "available": free, "unknown": tuple(sorted(unknown))}
     )
+
+
+def _read_allocatable(node: Object, options: KubernetesOptions) -> Resources:
+    return parse_resources(node["status"].get("allocatable", {}), options.gpu_resource)
+
+
+def _get_revision(pod: Object) -> tuple[str, str]:
+    return pod["metadata"]["uid"], pod["metadata"]["resourceVersion"]
 
 
 def _is_tolerated(taint: Object, tolerations: Iterable[Mapping[str, str]]) -> bool:

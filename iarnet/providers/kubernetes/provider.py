@@ -23,7 +23,7 @@ from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.providers.base import ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
-from iarnet.providers.kubernetes.capacity import CapacityReader, get_architecture
+from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster
 from iarnet.providers.kubernetes.claims import remove_claim
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
@@ -260,7 +260,8 @@ class KubernetesProvider(NativeServicesMixin):
         health = await self._health.read_health()
         if health.reachable:
             with suppress(IarnetError):
-                await self._detect_nodes()
+                nodes = await self._capacity.list_nodes()
+                self.info = describe_cluster(self.info, nodes, self.cluster.options)
         return health
 
     async def check_access(self) -> ProviderHealth:
@@ -322,15 +323,6 @@ class KubernetesProvider(NativeServicesMixin):
         fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")
         await self.cluster.delete(workload.controller)
         return was_killed
-
-    async def _detect_nodes(self) -> None:
-        has_gpu = (await self.capacity()).total.gpu_millis > 0
-        nodes = await self._capacity.list_nodes()
-        # Without permission to see the nodes, the scheduler decides whether there is a GPU.
-        capabilities = self.info.capabilities.model_copy(update={"gpu": has_gpu or nodes is None})
-        architecture = get_architecture(nodes[0]) if nodes else ""
-        update = {"capabilities": capabilities, "architecture": architecture or self.info.architecture}
-        self.info = self.info.model_copy(update=update)
 
     def _admit_epoch(self, view: WorkloadView, app: str, epoch: int) -> None:
         """Record the epoch as the application's newest. After a restart, the controllers tell which that is."""

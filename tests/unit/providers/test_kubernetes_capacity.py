@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
+from iarnet.models.provider import ProviderInfo
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
-from iarnet.providers.kubernetes.capacity import CapacityReader, sum_pod_requests
+from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, sum_pod_requests
 from iarnet.providers.kubernetes.kinds import NODE, POD, POD_METRICS, RESOURCE_QUOTA, Object
 from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
 from iarnet.providers.kubernetes.usage import UsageReader
@@ -92,6 +93,27 @@ async def test_mixed_cluster_counts_one_architecture(api_server: FakeApiServer) 
     arm = {"kubernetes.io/arch": "arm64"}
     assert len((await read_capacity(api_server, node("a", arm), node("b", arm), node("c"))).machines) == 1
     assert len((await read_capacity(api_server, node_selector=arm)).machines) == 2
+
+
+@pytest.mark.parametrize(
+    ("gpus", "options", "expected"),
+    [
+        (0, {}, ("arm64", False)),
+        (1, {}, ("arm64", True)),
+        (None, {}, ("amd64", True)),
+        (None, {"node_selector": {"kubernetes.io/arch": "arm64"}}, ("arm64", True)),
+    ],
+)
+async def test_architecture_and_gpus_come_from_visible_nodes(
+    api_server: FakeApiServer, gpus: int | None, options: dict[str, Any], expected: tuple[str, bool]
+) -> None:
+    api_server.put(node("a", {"kubernetes.io/arch": "arm64"}, gpus=gpus or 0))
+    if gpus is None:
+        api_server.forbid("nodes")
+    async with api_server.connect(**options) as cluster:
+        nodes = await CapacityReader(cluster).list_nodes()
+    info = describe_cluster(ProviderInfo(id="k", name="k", type="kubernetes"), nodes, cluster.options)
+    assert (info.architecture, info.capabilities.gpu) == expected
 
 
 @pytest.mark.parametrize(
