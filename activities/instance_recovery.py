@@ -15,7 +15,7 @@ from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.monitoring.expected_events import EXPECTED_RESTART_EVENTS, ExpectEvents
 from iarnet.planning.failover import has_successor
 from iarnet.providers.base import ImageSource, Provider, Providers
-from iarnet.providers.capabilities import get_image_store
+from iarnet.providers.capabilities import get_image_store, select_image_source
 from iarnet.runtime import fault_injection
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Clock, Store
@@ -141,7 +141,7 @@ class RecoveryActivities:
                 if app.status != "deploying" or await self._has_seeding_successor(spec):
                     raise
             if image_store := get_image_store(provider):
-                await image_store.ensure_image(spec.image, self._images)
+                await image_store.ensure_image(spec.image, select_image_source(self._images, provider))
             # The provider rejects the instance's own epoch once the running deployment has used a newer one.
             created = await provider.deploy(spec.model_copy(update={"epoch": app.epoch}))
             return created.model_copy(update={"notes": ()})

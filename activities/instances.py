@@ -28,6 +28,7 @@ from iarnet.providers.capabilities import (
     get_port_inspection,
     require_app_networks,
     require_host_ports,
+    select_image_source,
 )
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -82,8 +83,9 @@ class InstanceActivities:
         operation = op_input.operation
         async with auto_heartbeat():
             try:
-                if image_store := get_image_store(self._providers.get(operation.provider_id)):
-                    await image_store.ensure_image(operation.image, self._images)
+                provider = self._providers.get(operation.provider_id)
+                if image_store := get_image_store(provider):
+                    await image_store.ensure_image(operation.image, select_image_source(self._images, provider))
             except IarnetError as error:
                 error.component = error.component or operation.component
                 raise
@@ -99,7 +101,7 @@ class InstanceActivities:
             fault_injection.crash_if_fault_armed("instance.intended")
             try:
                 if image_store := get_image_store(provider):
-                    await image_store.ensure_image(spec.image, self._images)
+                    await image_store.ensure_image(spec.image, select_image_source(self._images, provider))
                 async with self._handling(provider.info.id, spec.name, EXPECTED_DEPLOY_EVENTS):
                     deployed = await provider.deploy(spec)
                     instance = deployed.model_copy(update={"notes": ()})

@@ -11,6 +11,7 @@ from temporalio import activity
 from activities.heartbeat import auto_heartbeat
 from activities.options import build_task_queue, node_task_queue
 from activities.prepare.host_ports import HostPortAllocator
+from activities.prepare.images import plan_builds
 from activities.prepare.network_plan import NetworkingRequest, NetworkPlan, NetworkPlanner
 from activities.prepare.placement import PlacementResult, RevisionPlacer, find_image_architectures
 from activities.prepare.revisions import RevisionResolver, TargetRevision
@@ -57,7 +58,7 @@ from iarnet.planning.resource_demands import (
     selection_leases,
 )
 from iarnet.planning.workload_bounds import describe_clamped_values
-from iarnet.providers.base import ImageCatalog, Providers
+from iarnet.providers.base import BuildEngines, ImageCatalog, Providers
 from iarnet.providers.capabilities import get_image_store
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -238,6 +239,8 @@ class PlanningActivities:
                 force_replace=network.stale_components,
             )
         )
+        engines = self._images if isinstance(self._images, BuildEngines) else None
+        operations = await plan_builds(operations, self._providers, snapshot.states, engines)
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
         operations = add_image_pull_operations(operations, snapshot.actual, builders)
         operations = network.add_operations(operations, kept)

@@ -19,6 +19,7 @@ from iarnet.models.workflow_io import ReplayReport
 from iarnet.monitoring.published_ports import PublishedPortChecker
 from iarnet.network.base import NetworkControl
 from iarnet.providers.base import Providers
+from iarnet.registries.client import RegistryClient
 from iarnet.secrets.base import SecretStore
 from iarnet.sharing.leases import LeaseService
 from iarnet.store.base import Store
@@ -50,6 +51,7 @@ class ApiContext:
     temporal: Client
     providers: Providers
     secrets: SecretStore
+    registries: RegistryClient
     token: str = field(repr=False)
     node: str
     owner: str

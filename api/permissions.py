@@ -24,6 +24,7 @@ _PATH_PARAMETERS: dict[ResourceKind, str] = {
     "lease": "lease_id",
     "peer": "peer",
     "provider": "provider_id",
+    "registry": "registry",
     "route": "route_id",
     "run": "workflow_id",
     "secret": "name",

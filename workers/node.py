@@ -40,8 +40,10 @@ from api.context import ApiContext
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.project_paths import ProjectPathResolver
 from iarnet.builds.docker import DockerBuilder
-from iarnet.builds.lazy_builder import LazyImageBuilder
+from iarnet.builds.image_tags import name_built_image
+from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import LoadedSettings, Settings
+from iarnet.docker_engine.client import EngineAddress
 from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
@@ -89,8 +91,9 @@ from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node
 from workers.wiring.kubernetes import NodeClusters
 from workers.wiring.local_cluster import LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
-from workers.wiring.providers import ProviderSupervisor
+from workers.wiring.providers import ProviderSupervisor, list_remote_engines
 from workers.wiring.providers_readonly import sync_provider_clients
+from workers.wiring.registries import create_registry_client
 from workers.wiring.relays import NodeRelays
 from workers.wiring.remote_gateways import RemoteGateways, get_gateway_image
 from workers.wiring.sharing import NodeSharing
@@ -125,7 +128,7 @@ class NodeAdapters:
     secrets: EncryptedSecretStore
     sources: GitSourceStore
     providers: ProviderRegistry
-    builder: LazyImageBuilder
+    builder: BuilderPool
     gateways: NodeGateways
     remote_gateways: RemoteGateways
     mesh: GatewayMesh
@@ -414,7 +417,9 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     control.exchange.register(peer_methods)
     BorrowedGateways(sharing.scopes, store.traffic, node_gateways).register(peer_methods)
     stack.push_async_callback(monitors.aclose)
-    builder = LazyImageBuilder(partial(create_builder, settings, sources, secrets))
+    builder = BuilderPool(
+        partial(create_builder, settings, sources, secrets), partial(list_remote_engines, providers, store)
+    )
     issuers = CertificateIssuers(settings, secrets, utc_now)
     return NodeAdapters(
         owner,
@@ -471,12 +476,12 @@ def _docker_urls(settings: Settings) -> tuple[str, ...]:
 
 
 def create_builder(
-    settings: Settings, sources: GitSourceStore, secrets: EncryptedSecretStore, docker_url: str
+    settings: Settings, sources: GitSourceStore, secrets: EncryptedSecretStore, address: EngineAddress
 ) -> DockerBuilder:
-    """Create the image builder of the engine at `docker_url`, with the configured limits."""
+    """Create the image builder of an engine, with the configured limits."""
     builds = settings.builds
     return DockerBuilder(
-        docker_url,
+        address,
         sources,
         analysis.create_downloader(settings),
         clock=utc_now,
@@ -522,9 +527,8 @@ def _create_activities(
     store, providers, secrets, sources = adapters.store, adapters.providers, adapters.secrets, adapters.sources
     node = settings.node_name
     analyzer = analysis.create_analyzer(settings, sources)
-    revisions = RevisionResolver(
-        store, sources, secrets, adapters.builder.image_name_for, apply_overrides, utc_now, analyzer, providers
-    )
+    name_image = partial(name_built_image, args=settings.builds.args, base_images=settings.builds.base_images)
+    revisions = RevisionResolver(store, sources, secrets, name_image, apply_overrides, utc_now, analyzer, providers)
     docker = settings.docker
     allowed_ports = docker.port_range if docker.publish_ports else None
     policy = PublishPolicy(docker.publish_address, allowed_ports, docker.network_pool)
@@ -647,6 +651,7 @@ def _create_api_context(
         temporal=connected.client,
         providers=adapters.providers,
         secrets=adapters.secrets,
+        registries=create_registry_client(settings, adapters.secrets),
         token=token,
         node=settings.node_name,
         owner=adapters.owner,

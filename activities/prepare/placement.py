@@ -188,19 +188,21 @@ class RevisionPlacer:
 
     def _list_architectures(self, component: Component) -> tuple[str, ...]:
         """Return the architectures of a component's image; none if unknown."""
-        if component.build:
-            builders = (s.info for s in self._candidates if s.info.origin == "internal" and s.status == "active")
-            if self._snapshot.aliases:  # adopted: the previous controller has built the image
-                ran_on = {i.provider_id for i in self._snapshot.actual if i.component == component.name}
-                builders = (state.info for id, state in self._snapshot.states.items() if id in ran_on)
-            return next(((info.architecture,) for info in builders if info.architecture), ())
         image = self._revision.images.get(component.name, "")
-        if not (known := self._architectures.get(image)):
+        if component.build and self._snapshot.aliases:  # adopted: the previous controller has built the image
+            ran_on = {i.provider_id for i in self._snapshot.actual if i.component == component.name}
+            holders = (state.info for id, state in self._snapshot.states.items() if id in ran_on)
+            return next(((info.architecture,) for info in holders if info.architecture), ())
+        if not (known := self._list_build_architectures() if component.build else self._architectures.get(image)):
             return ()
-        # A registry that does not answer must not move what already runs.
+        # A registry or a builder that does not answer must not move what already runs.
         states = self._snapshot.states
         proven = {states[i.provider_id].info.architecture for i in self._instances if i.image == image}
         return tuple(sorted({*known, *proven}))
+
+    def _list_build_architectures(self) -> tuple[str, ...]:
+        active = (state.info for state in self._candidates if state.status == "active")
+        return tuple({i.architecture for i in active if i.origin == "internal" or i.is_remote_engine} - {""})
 
 
 def _describe_workload(revision: Revision, name: str) -> tuple[object, ...]:

@@ -11,6 +11,7 @@ from api.views.secret_usage import find_outdated_apps, find_secret_references
 from iarnet.errors import Conflict, NotFound
 from iarnet.models.base import Value
 from iarnet.models.variables import is_variable_secret
+from iarnet.registries.credentials import is_registry_secret
 
 router = APIRouter(prefix="/api/v1/secrets", tags=["secrets"])
 
@@ -36,8 +37,9 @@ class StoredSecret(Value):
     dependencies=[require("secret.list", "secret")],
 )
 async def list_secrets(context: ContextDep) -> SecretNames:
-    """Return the names of all secrets, except those of secret variables."""
-    return SecretNames(names=[name for name in await context.secrets.names() if not is_variable_secret(name)])
+    """Return the names of all secrets, except those of secret variables and registries."""
+    names = await context.secrets.names()
+    return SecretNames(names=[name for name in names if not (is_variable_secret(name) or is_registry_secret(name))])
 
 
 @router.put(

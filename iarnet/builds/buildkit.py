@@ -12,7 +12,7 @@ from typing import IO, Any
 import docker
 from docker import auth
 
-from iarnet.docker_engine.client import connect_docker_engine
+from iarnet.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.docker_engine.raw_requests import open_engine_stream, read_json_messages
 from iarnet.docker_engine.stream import BlockingStream
 from iarnet.errors import ProviderError
@@ -23,7 +23,7 @@ _MAX_BUFFERED_MESSAGES = 100
 
 
 async def run_build(
-    url: str,
+    address: EngineAddress,
     context: IO[bytes],
     on_message: Callable[[dict[str, Any]], None],
     *,
@@ -34,7 +34,7 @@ async def run_build(
     target: str | None = None,
     network_mode: str | None = None,
 ) -> None:
-    """Build an image from a tar context on the engine at `url`. Cancelling the call aborts the build.
+    """Build an image from a tar context on an engine. Cancelling the call aborts the build.
 
     `on_message` runs on the event loop for each progress message, at most 100 messages behind the reader. A failed
     build step is reported as a message, not as an exception.
@@ -55,14 +55,15 @@ async def run_build(
     aborted = threading.Event()
 
     def start(client: docker.APIClient) -> BlockingStream[Any]:
-        headers = {"Content-Type": "application/tar", **_registry_headers()}
+        # Another machine's engine gets a credential only for the registry from which it pulls.
+        headers = {"Content-Type": "application/tar", **(_registry_headers() if isinstance(address, str) else {})}
         body = _read_context(context, aborted)
         return open_engine_stream(
             client, "POST", "/build", read_json_messages, strict=True, params=params, headers=headers, data=body
         )
 
     async with (
-        connect_docker_engine(url) as engine,
+        connect_docker_engine(address) as engine,
         aclosing(engine.stream(start, max_buffered=_MAX_BUFFERED_MESSAGES)) as messages,
     ):
         try:
@@ -72,8 +73,8 @@ async def run_build(
             aborted.set()
 
 
-async def import_image(url: str, archive: IO[bytes], *, tag: str, labels: Mapping[str, str]) -> None:
-    """Create an image with the files of a tar archive on the engine at `url`. Raises `ProviderError`."""
+async def import_image(address: EngineAddress, archive: IO[bytes], *, tag: str, labels: Mapping[str, str]) -> None:
+    """Create an image with the files of a tar archive on an engine. Raises `ProviderError`."""
     params = {"fromSrc": "-", "repo": tag, "changes": [f"LABEL {name}={value}" for name, value in labels.items()]}
     aborted = threading.Event()
 
@@ -90,11 +91,13 @@ async def import_image(url: str, archive: IO[bytes], *, tag: str, labels: Mappin
             data=body,
         )
 
-    async with connect_docker_engine(url) as engine, aclosing(engine.stream(start)) as messages:
+    async with connect_docker_engine(address) as engine, aclosing(engine.stream(start)) as messages:
         try:
             async for message in messages:
                 if "error" in message:
-                    raise ProviderError(str(message["error"]), where=url, hint="Check the engine's free disk space.")
+                    raise ProviderError(
+                        str(message["error"]), where=engine.connection.url, hint="Check the engine's free disk space."
+                    )
         finally:
             aborted.set()
 

@@ -3,7 +3,7 @@
 import asyncio
 import posixpath
 import tempfile
-from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import replace
 from datetime import datetime
@@ -33,8 +33,8 @@ from iarnet.builds.errors import build_failed_error, build_rejected_error, docke
 from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except, overlay_base_image
 from iarnet.builds.image_architectures import ImageArchitectures
 from iarnet.builds.image_resolution import ImageResolver
-from iarnet.builds.image_tags import downloads_image_name, hash_build_inputs, image_name
-from iarnet.docker_engine.client import connect_docker_engine
+from iarnet.builds.image_tags import downloads_image_name, name_built_image
+from iarnet.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, describe_engine_image
 from iarnet.docker_engine.registries import CredentialLookup, find_no_credential, push_image
 from iarnet.errors import BuildFailed, Conflict, IarnetError, ImageUnavailable, ProviderError, ProviderUnavailable
@@ -65,7 +65,7 @@ class DockerBuilder:
     """An `ImageBuilder` that uses a Docker engine, and the `ImageSource` of the images that it has built.
 
     Args:
-        url: Engine URL, `unix://...` or `tcp://...`.
+        address: Engine URL (`unix://...` or `tcp://...`), or a provider's connection.
         sources: Provides the source trees.
         downloader: Fetches the remote sources of `ADD` instructions.
         clock: Provides the modification time of the files in the context.
@@ -86,7 +86,7 @@ class DockerBuilder:
 
     def __init__(
         self,
-        url: str,
+        address: EngineAddress,
         sources: SourceStore,
         downloader: Downloader,
         *,
@@ -104,8 +104,8 @@ class DockerBuilder:
         data_dir: Path | None = None,
         redact: Callable[[str], str] = str,
     ) -> None:
-        self._url, self._sources, self._clock = url, sources, clock
-        self._architectures = ImageArchitectures(url, allowlist, credentials, clock)
+        self._address, self._sources, self._clock = address, sources, clock
+        self._architectures = ImageArchitectures(address, allowlist, credentials, clock)
         self._credentials = credentials
         self._downloader, self._allowlist, self._frontends = downloader, allowlist, frontends
         self._network, self._args, self._base_images = network, dict(args or {}), dict(base_images or {})
@@ -119,8 +119,7 @@ class DockerBuilder:
         Raises:
             NotFound: The build context is not in the tree.
         """
-        content = hash_build_inputs(tree, build)
-        return image_name(app, content, build, args=self._args, base_images=self._base_images)
+        return name_built_image(app, tree, build, args=self._args, base_images=self._base_images)
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
         """Build the image unless the engine has it. Concurrent builds of the same image are serialized."""
@@ -162,17 +161,17 @@ class DockerBuilder:
         """Return the image's ID on the build engine, or "" if it is missing."""
         return str((await self._inspect(image) or {}).get("Id", ""))
 
-    async def describe_image(self, image: str, architecture: str) -> ImageDescription | None:
-        """Describe an image, or return None if the engine has none by this name. There is only one engine."""
+    async def describe_image(self, image: str) -> ImageDescription | None:
+        """Describe an image, or return None if the engine has none by this name."""
         return describe_engine_image(image, await self._inspect(image))
 
-    async def push_image(self, image: str, architecture: str, target: str) -> None:
+    async def push_image(self, image: str, target: str) -> None:
         """Push an image under the name `target`. See `ImagePublisher`."""
         credential = await self._credentials(target)
-        async with self._locks.setdefault(target, asyncio.Lock()), connect_docker_engine(self._url) as engine:
+        async with self._locks.setdefault(target, asyncio.Lock()), connect_docker_engine(self._address) as engine:
             await push_image(engine, image, target, credential)
 
-    async def export_image(self, image: str) -> AsyncIterator[bytes]:
+    async def export_image(self, image: str) -> AsyncGenerator[bytes, None]:
         """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if it is missing or corrupt."""
         if not await self.has_image(image):
             raise ImageUnavailable(
@@ -181,7 +180,7 @@ class DockerBuilder:
                 hint="Deploy the application to build it.",
             )
         try:
-            async with connect_docker_engine(self._url) as engine, aclosing(engine.export_image(image)) as chunks:
+            async with connect_docker_engine(self._address) as engine, aclosing(engine.export_image(image)) as chunks:
                 async for chunk in chunks:
                     yield chunk
         except ProviderError as error:
@@ -196,14 +195,14 @@ class DockerBuilder:
 
     async def remove_images(self, app: str) -> None:
         """Remove the images labeled with the application, except those that a container uses."""
-        async with connect_docker_engine(self._url) as engine:
+        async with connect_docker_engine(self._address) as engine:
             for name in await engine.query(lambda c: _list_image_names(c, app)):
                 with suppress(ImageUnavailable, Conflict):
                     await engine.call(lambda c, name=name: c.remove_image(name))  # type: ignore[misc]
 
     async def _require_free_space(self) -> None:
         directories = [self._data_dir] if self._data_dir else []
-        async with connect_docker_engine(self._url) as engine:
+        async with connect_docker_engine(self._address) as engine:
             if engine.connection.local:
                 directories.append(Path((await engine.query(lambda c: c.info()))["DockerRootDir"]))
         await asyncio.to_thread(require_free_space, directories, self._min_free_bytes)
@@ -232,7 +231,7 @@ class DockerBuilder:
             ) from error
 
     async def _build(self, request: BuildRequest, log: BuildLog) -> None:
-        async with connect_docker_engine(self._url) as engine:
+        async with connect_docker_engine(self._address) as engine:
             version = await engine.query(lambda c: c.version())
             platform = f"{version['Os']}/{version['Arch']}"
             images = ImageResolver(
@@ -243,7 +242,9 @@ class DockerBuilder:
             await self._write_context(request, dockerfile, ignore, context)
             async with self._downloads_image(request, dockerfile.downloads, log):
                 try:
-                    await run_build(self._url, context, log.add_message, **self._build_options(request, dockerfile))
+                    await run_build(
+                        self._address, context, log.add_message, **self._build_options(request, dockerfile)
+                    )
                 except ProviderUnavailable:
                     raise
                 except IarnetError as error:
@@ -270,13 +271,13 @@ class DockerBuilder:
                 message, where = self._redact(error.message), dockerfile_location(request)
                 raise kind(message, where=where, hint=error.hint, component=request.component) from error
             archive.seek(0)
-            await import_image(self._url, archive, tag=name, labels={APP_LABEL: request.app})
+            await import_image(self._address, archive, tag=name, labels={APP_LABEL: request.app})
         try:
             yield
         finally:
             # An image that is left behind is removed with the application.
             with suppress(IarnetError):
-                async with connect_docker_engine(self._url) as engine:
+                async with connect_docker_engine(self._address) as engine:
                     await engine.call(lambda c: c.remove_image(name))
 
     def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
@@ -341,7 +342,7 @@ class DockerBuilder:
         context.seek(0)
 
     async def _inspect(self, image: str) -> dict[str, Any] | None:
-        async with connect_docker_engine(self._url) as engine:
+        async with connect_docker_engine(self._address) as engine:
             return await engine.inspect_image(image)
 
 

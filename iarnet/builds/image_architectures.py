@@ -5,7 +5,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
 
-from iarnet.docker_engine.client import DockerEngineClient, connect_docker_engine
+from iarnet.docker_engine.client import DockerEngineClient, EngineAddress, connect_docker_engine
 from iarnet.docker_engine.registries import CredentialLookup, inspect_distribution, require_allowed_registry
 from iarnet.errors import IarnetError
 from iarnet.models.image import is_image_name
@@ -18,12 +18,16 @@ _FAILURE_TTL = timedelta(seconds=30)
 
 
 class ImageArchitectures:
-    """Looks up architectures through the engine at `url`, and caches the answers of registries."""
+    """Looks up architectures through an engine, and caches the answers of registries."""
 
     def __init__(
-        self, url: str, allowlist: HostAllowlist, credentials: CredentialLookup, clock: Callable[[], datetime]
+        self,
+        address: EngineAddress,
+        allowlist: HostAllowlist,
+        credentials: CredentialLookup,
+        clock: Callable[[], datetime],
     ) -> None:
-        self._url = url
+        self._address = address
         self._allowlist = allowlist
         self._credentials = credentials
         self._clock = clock
@@ -35,7 +39,7 @@ class ImageArchitectures:
         if not is_image_name(image):
             return ()
         with suppress(IarnetError, TimeoutError):
-            async with asyncio.timeout(_TIMEOUT_S), connect_docker_engine(self._url) as engine:
+            async with asyncio.timeout(_TIMEOUT_S), connect_docker_engine(self._address) as engine:
                 local = await engine.inspect_image(image)
                 if local:
                     found.add(local["Architecture"])

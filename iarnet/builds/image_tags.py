@@ -9,6 +9,13 @@ from iarnet.models.hashing import compute_hash
 from iarnet.sources.base import SourceTree
 
 
+def name_built_image(
+    app: str, tree: SourceTree, build: BuildSpec, *, args: Mapping[str, str], base_images: Mapping[str, str]
+) -> str:
+    """Return the `image_name` of a build from the application's directory `tree`. Raises as `hash_build_inputs`."""
+    return image_name(app, hash_build_inputs(tree, build), build, args=args, base_images=base_images)
+
+
 def hash_build_inputs(tree: SourceTree, build: BuildSpec) -> str:
     """Return a hash of the build's inputs: its context, its overlay and its Dockerfile, which may be outside.
 

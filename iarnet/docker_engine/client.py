@@ -18,6 +18,9 @@ from iarnet.errors import IarnetError, ImageUnavailable, NotFound, ProviderUnava
 
 T = TypeVar("T")
 
+EngineAddress = str | DockerEngineConnection
+"""The URL of the node's own engine, or the connection of a registered provider, which has its credentials."""
+
 _EXPORT_CHUNK_BYTES = 1 << 20
 _EXPORT_BUFFERED_CHUNKS = 8
 
@@ -74,10 +77,11 @@ class DockerEngineClient:
         """Stream the image as a `docker save` archive."""
         return self.stream(lambda c: _start_export(c, image), max_buffered=_EXPORT_BUFFERED_CHUNKS)
 
-    async def aclose(self) -> None:
-        """Cancel queued calls and close the connection."""
+    async def aclose(self, *, keep_connection: bool = False) -> None:
+        """Cancel queued calls, and close the connection unless others still use it."""
         self._pool.shutdown(wait=False, cancel_futures=True)
-        await asyncio.to_thread(self.connection.close)
+        if not keep_connection:
+            await asyncio.to_thread(self.connection.close)
 
     def _run(self, operation: Callable[[docker.APIClient], T]) -> T:
         try:
@@ -99,9 +103,9 @@ class DockerEngineClient:
 
 
 @asynccontextmanager
-async def connect_docker_engine(url: str) -> AsyncIterator[DockerEngineClient]:
-    """Yield a client for a single operation on the engine at `unix:///path` or `tcp://host:port`."""
-    engine = DockerEngineClient(DockerEngineConnection(url), threads=1)
+async def connect_docker_engine(address: EngineAddress) -> AsyncIterator[DockerEngineClient]:
+    """Yield a client for a single operation on an engine. A URL is `unix:///path` or `tcp://host:port`."""
+    engine = DockerEngineClient(DockerEngineConnection(address) if isinstance(address, str) else address, threads=1)
     try:
         yield engine
     except ProviderUnavailable as error:
@@ -109,7 +113,7 @@ async def connect_docker_engine(url: str) -> AsyncIterator[DockerEngineClient]:
         error.answered_at = 0.0
         raise
     finally:
-        await engine.aclose()
+        await engine.aclose(keep_connection=not isinstance(address, str))
 
 
 async def none_if_not_found(call: Awaitable[T]) -> T | None:

@@ -29,6 +29,8 @@ Action = Literal[
     "peer.read",
     "provider.manage",
     "provider.read",
+    "registry.manage",
+    "registry.read",
     "run.read",
     "run.replay",
     "secret.list",
@@ -48,7 +50,18 @@ Action = Literal[
 """
 
 ResourceKind = Literal[
-    "app", "deployment", "domain", "endpoint", "lease", "node", "peer", "provider", "route", "run", "secret"
+    "app",
+    "deployment",
+    "domain",
+    "endpoint",
+    "lease",
+    "node",
+    "peer",
+    "provider",
+    "registry",
+    "route",
+    "run",
+    "secret",
 ]
 
 

@@ -33,7 +33,10 @@ def can_execute(provider_architecture: str, image_architecture: str) -> bool:
 
 
 class BuildRequest(Value):
-    """A request to build a component from `tree` and tag it with the content-derived name `image`."""
+    """A request to build a component from `tree` and tag it with the content-derived name `image`.
+
+    It is built once for each of `architectures`, or for that of any engine if there are none.
+    """
 
     app: AppName
     component: ComponentName
@@ -41,6 +44,7 @@ class BuildRequest(Value):
     subdir: str = ""
     build: BuildSpec
     image: str
+    architectures: tuple[str, ...] = ()
 
 
 class BuildResult(Value):

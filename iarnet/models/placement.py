@@ -26,6 +26,7 @@ class PlacementDemand(Value):
     needs_volumes: bool = False
     needs_publish: bool = False
     needs_secrets: bool = False
+    is_built: bool = False
     architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
     peer_refusal: str = ""

@@ -24,6 +24,8 @@ class ProviderCapabilities(Value):
     Attributes:
         publish_ports: It implements `HostPorts`.
         image_store: It implements `ImageStore`.
+        image_delivery: How the node's images reach it: by `transfer`, through a `registry`, or not at all (`none`)
+            because it has no registry. Unless by transfer, it implements `RegistryImages`.
         app_networks: It implements `AppNetworks`.
         exec: It implements `Exec`.
         port_inspection: It implements `PortInspection`.
@@ -41,6 +43,7 @@ class ProviderCapabilities(Value):
     logs: bool = True
     usage: bool = True
     image_store: bool = True
+    image_delivery: Literal["transfer", "registry", "none"] = "transfer"
     app_networks: bool = True
     exec: bool = True
     port_inspection: bool = True
@@ -85,6 +88,11 @@ class ProviderInfo(Value):
     architecture: str = "amd64"
     labels: dict[str, str] = {}
     capabilities: ProviderCapabilities = ProviderCapabilities()
+
+    @property
+    def is_remote_engine(self) -> bool:
+        """Whether it is a registered Docker engine, which builds what the local engine cannot."""
+        return self.type == "docker" and self.origin != "internal" and not self.node_id
 
     @property
     def adopted_origin_id(self) -> str:

@@ -14,6 +14,12 @@ DOCKER_HUB = "docker.io"
 DOCKER_HUB_AUTH_KEY = "https://index.docker.io/v1/"
 """The name of Docker Hub in Docker's configuration files."""
 
+REGISTRY_HINT = (
+    "Set builds.registry to a registry that the cluster can pull from, such as ghcr.io/acme, or register the cluster "
+    "with `--config-value registry=HOST/PATH`."
+)
+"""The next step for a cluster that has no registry."""
+
 _HOST = r"(?:\[[0-9a-f:.]+\]|[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?)(?::[0-9]{1,5})?"
 _SEGMENT = r"[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*"
 _DOCKER_HUB_ALIASES = ("index.docker.io", "registry-1.docker.io")

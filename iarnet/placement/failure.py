@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from iarnet.errors import InsufficientCapacity
 from iarnet.models.placement import PlacementDemand
 from iarnet.models.provider import ProviderState
+from iarnet.models.registry import REGISTRY_HINT
 from iarnet.models.resources import Resources
 from iarnet.placement.capacity import (
     MACHINE_RESOURCES,
@@ -56,6 +57,8 @@ def _choose_hint(
     group: Sequence[PlacementDemand], ranking: Ranking, states: Collection[ProviderState], app: str
 ) -> str:
     filters = {rejection.filter for rejection in ranking.rejections}
+    if "registry" in filters:
+        return REGISTRY_HINT
     if too_small := [state for state in states if ranking.get_rejecting_filter(state.info.id) == "resources"]:
         override = _smaller_override(group, too_small)
         return f"Request less (`iarnet retry {app} --set {override}`), free up capacity, or add a provider."
@@ -64,7 +67,7 @@ def _choose_hint(
     if "owner" in filters:
         return "Remove what peers do not allow, or use a provider of this node."
     if "architecture" in filters:
-        return "Use an image that exists for the provider's architecture, or build it on a node that has it."
+        return "Use an image that exists for the provider's architecture, or add a Docker engine that can build it."
     if filters & {"provider", "region", "labels"}:
         return (
             f"Compare the constraints with `iarnet providers ls`. To lift one, run `iarnet retry {app} --set "

@@ -86,6 +86,14 @@ def filter_by_architecture(demands: Sequence[PlacementDemand], state: ProviderSt
     return None
 
 
+def filter_by_registry(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
+    """Reject a cluster without a registry for a component that is built from source."""
+    if state.info.capabilities.image_delivery != "none":
+        return None
+    built = next((demand.component for demand in demands if demand.is_built), None)
+    return built and f"{built} is built from source, but no registry is configured for the cluster"
+
+
 def filter_by_owner(demands: Sequence[PlacementDemand], state: ProviderState) -> str | None:
     """Reject a peer's provider whose owner has refused a component, or is certain to."""
     for demand in demands:
@@ -204,6 +212,7 @@ PLACEMENT_FILTERS: tuple[tuple[str, PlacementFilter], ...] = (
     ("region", filter_by_region),
     ("labels", filter_by_labels),
     ("capabilities", filter_by_capabilities),
+    ("registry", filter_by_registry),
     ("architecture", filter_by_architecture),
     ("owner", filter_by_owner),
     ("secrets", filter_by_trust),

@@ -29,6 +29,7 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
         needs_publish=any(p.publish != "no" for p in component.ports),
         # Secret application variables appear as references, in any field that a Compose file can interpolate.
         needs_secrets=bool(component.secret_names or SECRET_REFERENCE.search(component.model_dump_json())),
+        is_built=component.build is not None,
         architectures=architectures,
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
         peer_refusal=refusal.request if refusal else "",

@@ -70,19 +70,32 @@ class ImageCatalog(Protocol):
 
 @runtime_checkable
 class ImagePublisher(Protocol):
-    """An image source that pushes its images to registries. `architecture` selects among several engines."""
+    """An image source that pushes its images to registries."""
 
-    async def describe_image(self, image: str, architecture: str) -> ImageDescription | None:
+    async def describe_image(self, image: str) -> ImageDescription | None:
         """Describe an image, or return None if the source lacks it."""
         ...
 
-    async def push_image(self, image: str, architecture: str, target: str) -> None:
+    async def push_image(self, image: str, target: str) -> None:
         """Push an image under the name `target`, with the stored credential of that registry.
 
         Raises:
             ImageUnavailable: The registry refused the push.
             ProviderError: The registry is unreachable. The error is retryable.
         """
+        ...
+
+
+@runtime_checkable
+class BuildEngines(Protocol):
+    """An image source with several engines, which may hold one image name for different architectures."""
+
+    def for_architecture(self, architecture: str) -> ImageSource:
+        """Return the source for a provider with this architecture."""
+        ...
+
+    async def require_builder(self, component: str, architecture: str) -> None:
+        """Raise `PrerequisiteMissing` unless an engine can build for an architecture."""
         ...
 
 
@@ -282,6 +295,23 @@ class ImageStore(Protocol):
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the paths at which instances of the image get image volumes, or None if it is not present."""
+        ...
+
+
+class RegistryImages(Protocol):
+    """An image store whose platform can only pull. Declared by `capabilities.image_delivery`. Nothing is changed."""
+
+    async def is_image_pushed(self, image: str) -> bool:
+        """Return whether the provider's registry has a built image, so that it needs no builder.
+
+        Raises:
+            PrerequisiteMissing: No registry is configured.
+            ProviderError: The registry is unreachable or refuses the credential.
+        """
+        ...
+
+    async def check_image(self, app: str, image: str, source: ImageSource | None) -> None:
+        """Raise the error that ensuring and deploying an application's image would raise, if it is known now."""
         ...
 
 

@@ -10,6 +10,7 @@ from iarnet.models.provider import ProviderHealth
 from iarnet.providers.base import (
     AccessCheck,
     AppNetworks,
+    BuildEngines,
     Exec,
     HostPorts,
     ImageCatalog,
@@ -18,6 +19,7 @@ from iarnet.providers.base import (
     NativeServices,
     PortInspection,
     Provider,
+    RegistryImages,
 )
 
 
@@ -31,6 +33,16 @@ async def can_supply_image(source: ImageSource | None, image: str, architecture:
 async def check_provider_access(provider: Provider) -> ProviderHealth:
     """Check a provider's health, and its permissions if its platform has any. Never raises."""
     return await (provider.check_access() if isinstance(provider, AccessCheck) else provider.check_health())
+
+
+def select_image_source(source: ImageSource, provider: Provider) -> ImageSource:
+    """Return the source of the images for a provider's architecture."""
+    return source.for_architecture(provider.info.architecture) if isinstance(source, BuildEngines) else source
+
+
+def get_registry_images(provider: Provider) -> RegistryImages | None:
+    """Return the provider's registry images, or None if images are transferred to it."""
+    return None if provider.info.capabilities.image_delivery == "transfer" else cast(RegistryImages, provider)
 
 
 def get_image_store(provider: Provider) -> ImageStore | None:

@@ -145,16 +145,14 @@ def test_application_life_cycle_on_remote_engine(
 
 
 @pytest.mark.slow
-def test_builds_need_a_local_engine(
+def test_a_node_without_an_engine_builds_on_a_provider(
     engineless: NodeProcess, box: TlsEngine, repositories: Path, docker_url: str
 ) -> None:
     assert box.add(engineless, "builder").code == 0
-    source = repository(repositories / "built", Dockerfile='FROM busybox:stable\nCMD ["sleep", "1000"]\n')
-    assert engineless.cli("deploy", source.url, "--name", "built").code != 0
-    failure = engineless.api("GET", "/api/v1/apps/built").json()["deployment"]["failure"]
-    assert failure["code"] == "PrerequisiteMissing"
-    assert "this node has no Docker engine" in failure["message"]
-    assert "docker.host" in failure["hint"]
+    dockerfile = 'FROM busybox:stable\nRUN echo afar > /built\nCMD ["sleep", "1000"]\n'
+    source = repository(repositories / "built", Dockerfile=dockerfile)
+    engineless.ok("deploy", source.url, "--name", "built")
+    assert engineless.ok("exec", "built", "built", "cat", "/built").out.strip() == "afar"
     engineless.ok("delete", "built", "--yes")
     assert list_engine_objects(docker_url, "built") == []
     engineless.ok("providers", "rm", "builder", "--yes")

@@ -51,6 +51,7 @@ from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from tests.contract.store import builders
+from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
 
 TOKEN = "correct-horse"
@@ -303,6 +304,7 @@ def api_context(store: Store, temporal: Client, memory: MemoryProvider, secrets:
         temporal=temporal,
         providers=SingleProviderRegistry(memory),
         secrets=secrets,
+        registries=OfflineRegistryClient(secrets),
         token=TOKEN,
         node="here",
         owner="here-1",

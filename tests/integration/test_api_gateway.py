@@ -19,6 +19,7 @@ from iarnet.models.component import Component, Port
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.gateway_harness import ContinuousLoad, GatewayHarness, Replica, run_gateway_harness
+from tests.registries import OfflineRegistryClient
 from tests.unit.api.conftest import (
     BASE,
     TOKEN,
@@ -48,6 +49,7 @@ async def client(harness: GatewayHarness) -> AsyncIterator[httpx.AsyncClient]:
         temporal=await Client.connect("127.0.0.1:1", lazy=True),
         providers=SingleProviderRegistry(MemoryProvider()),
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+        registries=OfflineRegistryClient(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)),
         token=TOKEN,
         node="here",
         owner="here-1",

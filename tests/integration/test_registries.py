@@ -1,6 +1,6 @@
 """Pushing images for clusters and pulling private ones, with a real engine and a registry that requires a login."""
 
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -55,15 +55,13 @@ def builder(shop: BuildFixture, registry: PrivateRegistry, credentials: Registry
 
 
 @pytest.fixture
-async def private_image(
-    shop: BuildFixture, builder: DockerBuilder, registry: PrivateRegistry, architecture: str
-) -> AsyncIterator[str]:
+async def private_image(shop: BuildFixture, builder: DockerBuilder, registry: PrivateRegistry) -> str:
     """An image of the application that only the registry has."""
     name = f"{registry.address}/acme/base:1"
     built = await build(shop, builder)
-    await builder.push_image(built, architecture, name)
+    await builder.push_image(built, name)
     await builder.remove_images(shop.app)
-    yield name
+    return name
 
 
 async def build(shop: BuildFixture, builder: DockerBuilder, content: str = "one") -> str:
@@ -197,7 +195,7 @@ async def test_a_wrong_credential_and_a_stopped_registry_name_the_next_step(
     for attempt in (
         RegistryClient(credentials).verify_credential(wrong),
         images.ensure(image, builder, architecture),
-        builder.push_image(image, architecture, f"{registry.address}/acme/web:1"),
+        builder.push_image(image, f"{registry.address}/acme/web:1"),
     ):
         with pytest.raises(ImageUnavailable) as raised:
             await attempt

@@ -12,7 +12,7 @@ import structlog
 from temporalio.client import Client
 from temporalio.service import RPCError
 
-from iarnet.builds.lazy_builder import LazyImageBuilder
+from iarnet.builds.pool import BuildEngine, BuilderPool
 from iarnet.errors import (
     AlreadyExists,
     Conflict,
@@ -29,6 +29,7 @@ from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.capabilities import check_provider_access
+from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -60,7 +61,7 @@ class ProviderSupervisor:
     providers: ProviderRegistry
     store: Store
     monitors: ProviderMonitorRegistry
-    builder: LazyImageBuilder
+    builder: BuilderPool
     remote_gateways: RemoteGateways
     client: Client
     local_provider_id: str
@@ -190,7 +191,7 @@ class ProviderSupervisor:
             return
         for url in urls:
             if provider := await self.providers.discover_local_docker([url]):
-                self.builder.use_engine(url)
+                self.builder.use_local_engine(BuildEngine(provider.info.id, url, provider.info.architecture))
                 await self._attach(provider)
                 return
         await self._report_missing_docker(urls)
@@ -359,6 +360,17 @@ class ProviderSupervisor:
         states = await self.store.providers.list_states()
         known = next((s for s in states if s.info.id == provider_id), None)
         return bool(known and known.status == "active" and not is_provider_stale(known, self.clock()))
+
+
+async def list_remote_engines(providers: ProviderRegistry, store: Store) -> list[BuildEngine]:
+    """Return the registered Docker providers that are attached to this node, sorted by ID."""
+    engines = [p for p in providers.all() if isinstance(p, DockerProvider) and p.info.is_remote_engine]
+    states = await store.providers.list_states() if engines else ()
+    active = {state.info.id for state in states if state.status == "active"}
+    return [
+        BuildEngine(p.info.id, p.connection, p.info.architecture, p.info.id in active)
+        for p in sorted(engines, key=lambda provider: provider.info.id)
+    ]
 
 
 async def _require_reachable(provider: Provider) -> ProviderHealth:

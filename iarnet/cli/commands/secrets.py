@@ -49,10 +49,10 @@ def delete_secret(
     session.output.print_result({"name": name, "removed": True}, f"Deleted secret {name}.")
 
 
-def read_secret_value(session: CliSession) -> str:
+def read_secret_value(session: CliSession, prompt: str = "Value") -> str:
     """Read a value from a hidden prompt or from standard input. Raises `InvalidInput` if it is empty."""
     if sys.stdin.isatty():
-        value: str = typer.prompt("Value", hide_input=True, err=True)
+        value: str = typer.prompt(prompt, hide_input=True, err=True)
     else:
         # Strip only the newline that `echo` appends; inner newlines belong to the value, as in a PEM key.
         value = sys.stdin.read().removesuffix("\n").removesuffix("\r")

@@ -122,6 +122,7 @@ class DockerProvider:
         clock: Callable[[], float] = time.time,
     ) -> None:
         self.info = info
+        self.connection = connection
         self._owner = owner
         self._names = DockerNames(owner)
         self._secrets = secrets

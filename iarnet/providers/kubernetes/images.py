@@ -7,13 +7,21 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Literal
 from weakref import WeakValueDictionary
 
 from iarnet.docker_engine.image_ownership import APP_LABEL
 from iarnet.docker_engine.registries import require_allowed_registry
-from iarnet.errors import IarnetError, ImageUnavailable, PrerequisiteMissing, ProviderError, ProviderRefused
+from iarnet.errors import (
+    IarnetError,
+    ImageUnavailable,
+    PrerequisiteMissing,
+    ProviderError,
+    ProviderRefused,
+    ProviderUnavailable,
+)
 from iarnet.models.image import can_execute, is_image_name, is_locally_built
-from iarnet.models.registry import ImageDescription, parse_image_reference
+from iarnet.models.registry import REGISTRY_HINT, ImageDescription, parse_image_reference
 from iarnet.providers.base import ImagePublisher, ImageSource
 from iarnet.registries.client import RegistryClient
 from iarnet.registries.credentials import format_docker_config
@@ -68,6 +76,8 @@ class ClusterImages:
         self._clock = clock
         self._locations: dict[tuple[str, str], _Location] = {}
         self._answers: dict[tuple[str, str], tuple[float, ImageDescription | None]] = {}
+        self.delivery: Literal["registry", "none"] = "registry" if registry else "none"
+        """The provider's `capabilities.image_delivery`."""
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def ensure(self, image: str, source: ImageSource | None, architecture: str) -> None:
@@ -110,8 +120,13 @@ class ClusterImages:
         return await self._find_pushed(self._name_target(image, architecture), architecture) is not None
 
     async def check(self, app: str, image: str, source: ImageSource | None, architecture: str) -> None:
-        """Check that an application's prebuilt image can reach the cluster, without pushing. Raises as `resolve`."""
-        local = await self._describe_local(image, source, architecture)
+        """Check that an image that is not built now can reach the cluster, without pushing. Raises as `resolve`."""
+        if is_locally_built(image):
+            self._require_access(app, image, None)
+            if not await self.is_pushed(image, architecture):
+                await self._require_local(image, source, architecture)
+            return
+        local = await self._describe_local(image, source)
         self._require_access(app, image, local)
         if local and not local.is_pulled:
             self._require_architecture(image, local, architecture)
@@ -133,7 +148,7 @@ class ClusterImages:
             # A second build of the same inputs has another digest. The first one stays, so that replicas are alike.
             pushed = await self._find_pushed(self._name_target(image, architecture), architecture)
             return pushed or await self._push(image, source, architecture)
-        local = await self._describe_local(image, source, architecture)
+        local = await self._describe_local(image, source)
         if local and not local.is_pulled:
             pushed = await self._find_pushed(self._name_target(image, architecture), architecture)
             # With the containerd image store, an image's ID is the digest of its manifest.
@@ -145,12 +160,16 @@ class ClusterImages:
         await self._require_allowed_registry(image)
         return _Location(image, local or await self._ask_origin(image, architecture))
 
-    async def _describe_local(
-        self, image: str, source: ImageSource | None, architecture: str
-    ) -> ImageDescription | None:
+    async def _describe_local(self, image: str, source: ImageSource | None) -> ImageDescription | None:
         if not is_image_name(image):
             raise ImageUnavailable(f"{image!r} is not a valid image name.", where=image, hint="Check the name.")
-        return await source.describe_image(image, architecture) if isinstance(source, ImagePublisher) else None
+        try:
+            return await source.describe_image(image) if isinstance(source, ImagePublisher) else None
+        except ProviderUnavailable:
+            # While the engine is down, a prebuilt image is found as on a node that has none.
+            if is_locally_built(image):
+                raise
+            return None
 
     async def _find_copy(self, image: str, architecture: str) -> _Location | None:
         """Find a prebuilt image that was pushed from an engine which is gone, or no longer has it."""
@@ -164,15 +183,7 @@ class ClusterImages:
 
     async def _push(self, image: str, source: ImageSource | None, architecture: str) -> _Location:
         target = self._name_target(image, architecture)
-        local = await self._describe_local(image, source, architecture)
-        if local is None or not isinstance(source, ImagePublisher):
-            raise ImageUnavailable(
-                f"Image {image} is neither in {self._registry} nor on a build engine.",
-                where=image,
-                hint="Deploy the application again to build it.",
-            )
-        self._require_architecture(image, local, architecture)
-        await source.push_image(image, architecture, target)
+        await (await self._require_local(image, source, architecture)).push_image(image, target)
         if pushed := await self._find_pushed(target, architecture):
             return pushed
         raise ProviderError(
@@ -181,6 +192,17 @@ class ClusterImages:
             hint="Check that the registry's name refers to the same host on this node and on the build engine, and "
             "that the stored credential may read from it.",
         )
+
+    async def _require_local(self, image: str, source: ImageSource | None, architecture: str) -> ImagePublisher:
+        local = await self._describe_local(image, source)
+        if local is None or not isinstance(source, ImagePublisher):
+            raise ImageUnavailable(
+                f"Image {image} is neither in {self._registry} nor on a build engine.",
+                where=image,
+                hint="Deploy the application again to build it.",
+            )
+        self._require_architecture(image, local, architecture)
+        return source
 
     async def _ask_origin(self, image: str, architecture: str) -> ImageDescription | None:
         """Describe an image that the cluster pulls by itself, with access that this node may lack."""
@@ -201,8 +223,7 @@ class ClusterImages:
             raise PrerequisiteMissing(
                 f"Image {image} {origin}, and cluster {self._provider_id} has no registry from which to pull it.",
                 where="builds.registry",
-                hint="Set builds.registry to a registry that the cluster can pull from, such as ghcr.io/acme, or "
-                "register the cluster with `--config-value registry=HOST/PATH`.",
+                hint=REGISTRY_HINT,
             )
         reference = parse_image_reference(image)
         name = reference.repository.rpartition("/")[2]

@@ -33,6 +33,7 @@ from iarnet.network.membership.service import Membership
 from iarnet.providers.base import Provider
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
+from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
 from tests.unit.api.recording_gateway import RecordingGateway
 from workers.payload_codec import create_data_converter
@@ -89,6 +90,7 @@ async def api_context(tmp_path: Path) -> AsyncIterator[ApiContext]:
         ),
         providers=SingleProviderRegistry(MemoryProvider()),
         secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+        registries=OfflineRegistryClient(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)),
         token=TOKEN,
         node="here",
         owner="here-1",

@@ -41,6 +41,7 @@ from iarnet.runtime.address_file import publish_address
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.base import Store
 from tests.peers import StaticNetwork
+from tests.registries import OfflineRegistryClient
 from tests.stores import new_store
 from tests.unit.api.recording_gateway import RecordingGateway
 from tests.unit.cli.scripted_workflows import WORKFLOWS
@@ -168,6 +169,7 @@ def _api(client: Client, store: Store):
             temporal=client,
             providers=connected,
             secrets=EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32),
+            registries=OfflineRegistryClient(EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)),
             token=TOKEN,
             node="here",
             owner="here-1",

@@ -17,6 +17,7 @@ from iarnet.cli.main import _program, app
 from iarnet.cli.output import prefix_with_component_name
 from iarnet.errors import InvalidInput
 from iarnet.runtime.address_file import publish_address
+from tests.registries import REJECTED_PASSWORD
 from workers.process.data_directory import lock_data_directory
 
 
@@ -451,6 +452,24 @@ def test_secrets_are_read_from_stdin_and_never_printed(call):
     assert "hunter2" not in listed.output
     assert call("secrets", "rm", "shop/api-key", "--yes", "--force").exit_code == 0
     assert "shop/api-key" not in call("secrets", "ls").stdout
+
+
+def test_registry_passwords_are_read_from_stdin_and_never_printed(call):
+    login = ("registries", "login", "Registry.LAN:5000", "--username")
+    rejected = call("--json", *login, "ada", stdin=REJECTED_PASSWORD)
+    assert (error_json(rejected)["code"], REJECTED_PASSWORD in rejected.output) == ("InvalidInput", False)
+    assert document(call("--json", "registries")) == {"registries": []}
+
+    assert call(*login, "ada", "--no-verify", stdin=REJECTED_PASSWORD).exit_code == 0
+    stored = call(*login, "robot$ci/push", stdin="hunter2\n")
+    listed = call("--json", "registries", "ls")
+    assert document(listed) == {"registries": [{"registry": "registry.lan:5000", "username": "robot$ci/push"}]}
+    assert "hunter2" not in stored.output + listed.output + call("registries").output
+
+    assert call("registries", "logout", "registry.lan:5000").exit_code == 0
+    assert error_json(call("--json", "registries", "logout", "registry.lan:5000"))["code"] == "NotFound"
+    url = call("--json", "registries", "login", "https://ada:hunter2@registry.lan", "--username", "ada", stdin="x")
+    assert (error_json(url)["code"], "hunter2" in url.output) == ("InvalidInput", False)
 
 
 def test_adds_tests_and_removes_providers(call, tmp_path):

@@ -10,7 +10,7 @@ import pytest
 from temporalio.client import Client
 from temporalio.service import RPCError, RPCStatusCode
 
-from iarnet.builds.lazy_builder import LazyImageBuilder
+from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import Settings
 from iarnet.gateway.noop import NoopGateway
 from iarnet.models.provider import ProviderRegistration
@@ -75,7 +75,7 @@ class SupervisorHarness:
             providers=self.providers,
             store=store,
             monitors=self.monitors,
-            builder=LazyImageBuilder(lambda url: pytest.fail("nothing is built")),
+            builder=BuilderPool(lambda url: pytest.fail("nothing is built"), lambda: pytest.fail("nothing is built")),
             remote_gateways=self.remotes,
             client=cast(Client, self.temporal),
             local_provider_id="local-docker",

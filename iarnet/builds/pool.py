@@ -1,0 +1,175 @@
+"""The Docker engines on which a node builds: its own, and otherwise those of its registered providers."""
+
+import copy
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import aclosing, suppress
+from dataclasses import dataclass
+
+from iarnet.builds.docker import DockerBuilder
+from iarnet.docker_engine.client import EngineAddress
+from iarnet.errors import ImageUnavailable, PrerequisiteMissing, ProviderUnavailable
+from iarnet.models.image import BuildRequest, BuildResult, can_execute, is_locally_built
+from iarnet.models.registry import ImageDescription
+
+
+@dataclass(frozen=True)
+class BuildEngine:
+    """An engine that may build. `is_active` is false while its provider is unreachable or draining."""
+
+    provider_id: str
+    address: EngineAddress
+    architecture: str
+    is_active: bool = True
+
+
+class BuilderPool:
+    """An `ImageBuilder` that chooses an engine for each architecture, and the source of those engines' images.
+
+    The local engine builds whatever it can. No engine emulates another architecture.
+
+    Args:
+        create: Returns the builder for an engine.
+        list_remote: Returns the registered engines, in a stable order.
+    """
+
+    def __init__(
+        self,
+        create: Callable[[EngineAddress], DockerBuilder],
+        list_remote: Callable[[], Awaitable[Sequence[BuildEngine]]],
+    ) -> None:
+        self._create = create
+        self._list_remote = list_remote
+        self._local: BuildEngine | None = None
+        self._builders: dict[str, tuple[EngineAddress, DockerBuilder]] = {}
+        self._architecture = ""
+
+    def use_local_engine(self, engine: BuildEngine) -> None:
+        """Prefer this engine from now on. A node may find it after startup."""
+        self._local = engine
+
+    def for_architecture(self, architecture: str) -> "BuilderPool":
+        """Return a view of the images that a provider with this architecture can run."""
+        view = copy.copy(self)
+        view._architecture = architecture
+        return view
+
+    async def require_builder(self, component: str, architecture: str) -> None:
+        """Raise `PrerequisiteMissing` unless an engine can build for an architecture."""
+        await self.for_architecture(architecture)._list_build_engines(component)
+
+    async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
+        """Build the image for each requested architecture. Raises `PrerequisiteMissing` if there is no engine."""
+        results = []
+        for architecture in request.architectures or ("",):
+            engines = await self.for_architecture(architecture)._list_build_engines(request.component)
+            engine = await self._choose_engine(engines, request.image)
+            if engine is not self._local:
+                on_line(f"Building on provider {engine.provider_id}")
+            results.append(await self._get_builder(engine).build(request, on_line))
+        return results[-1]
+
+    async def remove_images(self, app: str) -> None:
+        """Remove the application's unused images from the engines that may have built them."""
+        if self._local:
+            await self._get_builder(self._local).remove_images(app)
+        for engine in await self._list_remote():
+            if engine.is_active and not (self._local and self._local.architecture == engine.architecture):
+                with suppress(ProviderUnavailable):
+                    await self._get_builder(engine).remove_images(app)
+
+    async def has_image(self, image: str) -> bool:
+        """Return whether an engine has the image."""
+        return await self._find_holder(image) is not None
+
+    async def has_image_for(self, image: str, architecture: str) -> bool:
+        """Return whether an engine has the image, unless it pulled it for another architecture."""
+        holder = await self._find_holder(image)
+        return holder is not None and await holder.has_image_for(image, architecture)
+
+    async def list_architectures(self, image: str) -> tuple[str, ...]:
+        """Return the image's known architectures; none if there is no engine to ask."""
+        engines = await self._list_sources(image)
+        return await self._get_builder(engines[0]).list_architectures(image) if engines else ()
+
+    async def get_image_id(self, image: str) -> str:
+        """Return the image's ID, or "" if no engine has it."""
+        holder = await self._find_holder(image)
+        return await holder.get_image_id(image) if holder else ""
+
+    async def describe_image(self, image: str) -> ImageDescription | None:
+        """Describe an image, or return None if no engine has it."""
+        holder = await self._find_holder(image)
+        return await holder.describe_image(image) if holder else None
+
+    async def push_image(self, image: str, target: str) -> None:
+        """Push an image from the engine that has it. See `ImagePublisher`."""
+        await (await self._require_holder(image)).push_image(image, target)
+
+    async def export_image(self, image: str) -> AsyncIterator[bytes]:
+        """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if no engine has it."""
+        async with aclosing((await self._require_holder(image)).export_image(image)) as chunks:
+            async for chunk in chunks:
+                yield chunk
+
+    async def _list_build_engines(self, component: str) -> list[BuildEngine]:
+        if self._local and self._is_suitable(self._local):
+            return [self._local]
+        if engines := await self._list_suitable_remote():
+            return engines
+        kind = f" for {self._architecture}" if self._architecture else ""
+        raise PrerequisiteMissing(
+            f"{component} must be built, but this node has no Docker engine{kind}.",
+            where=component,
+            component=component,
+            hint="Start Docker on this machine, set docker.host, or connect an engine with `iarnet providers add`. "
+            "Peers and clusters do not build images.",
+        )
+
+    async def _choose_engine(self, engines: Sequence[BuildEngine], image: str) -> BuildEngine:
+        """Prefer an engine that has the image, so that a retry or a rollback builds nothing."""
+        for engine in engines if len(engines) > 1 else ():
+            with suppress(ProviderUnavailable):
+                if engine.is_active and await self._get_builder(engine).has_image(image):
+                    return engine
+        return engines[0]
+
+    async def _require_holder(self, image: str) -> DockerBuilder:
+        if holder := await self._find_holder(image):
+            return holder
+        hint = "Deploy the application to build it."
+        raise ImageUnavailable(f"Image {image} was not found on a build engine.", where=image, hint=hint)
+
+    async def _find_holder(self, image: str) -> DockerBuilder | None:
+        """Find the engine that has an image. Raises `ProviderUnavailable` if an unreachable one may have it."""
+        failure = None
+        for engine in await self._list_sources(image):
+            try:
+                if await (builder := self._get_builder(engine)).has_image(image):
+                    return builder
+            except ProviderUnavailable as error:
+                # A prebuilt image can be pulled instead, so one provider's outage must not affect the others.
+                if engine is self._local or is_locally_built(image):
+                    failure = failure or error
+        if failure:
+            raise failure
+        return None
+
+    async def _list_sources(self, image: str) -> list[BuildEngine]:
+        local = [self._local] if self._local else []
+        if not is_locally_built(image):
+            return local or [engine for engine in await self._list_suitable_remote() if engine.is_active]
+        return [*filter(self._is_suitable, local), *await self._list_suitable_remote()]
+
+    async def _list_suitable_remote(self) -> list[BuildEngine]:
+        return sorted(filter(self._is_suitable, await self._list_remote()), key=lambda engine: not engine.is_active)
+
+    def _is_suitable(self, engine: BuildEngine) -> bool:
+        return not self._architecture or can_execute(self._architecture, engine.architecture)
+
+    def _get_builder(self, engine: BuildEngine) -> DockerBuilder:
+        """Return the engine's builder, which is kept because it serializes builds of the same image."""
+        address, builder = self._builders.get(engine.provider_id, (None, None))
+        if builder is None or address != engine.address:
+            builder = self._create(engine.address)
+            self._builders[engine.provider_id] = (engine.address, builder)
+        return builder
