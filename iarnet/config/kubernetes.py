@@ -7,6 +7,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from iarnet.config.sections import FilePath
 from iarnet.models.base import Value
+from iarnet.models.registry import validate_registry_prefix
 
 # The syntax of names and labels: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/
 _DNS_LABEL = r"[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?"
@@ -62,6 +63,9 @@ class KubernetesOptions(Value):
     storage_class: _OptionalName = Field(
         default="", description="StorageClass of volumes; empty uses the cluster's default"
     )
+    registry: Annotated[str, AfterValidator(validate_registry_prefix)] = Field(
+        default="", description="registry and path for the images of this cluster; empty uses `builds.registry`"
+    )
     pull_secrets: tuple[_Name, ...] = Field(
         default=(), description="existing Secrets in the namespace with which the cluster pulls images"
     )
@@ -105,4 +109,6 @@ class KubernetesSettings(KubernetesOptions):
         default=None, description="kubeconfig file of the node's own cluster; empty uses the pod's service account"
     )
     context: str = Field(default="", description="context in `kubernetes.kubeconfig`; empty uses the current one")
-    labels: dict[str, str] = Field(default={}, description="labels of the node's own cluster, for placement constraints")
+    labels: dict[str, str] = Field(
+        default={}, description="labels of the node's own cluster, for placement constraints"
+    )

@@ -68,7 +68,7 @@ class NodeClusters:
         def construct(info: ProviderInfo, client: "KubernetesClient", options: KubernetesOptions) -> Provider:
             located = info.model_copy(update={"region": self.settings.agent.region})
             registries = create_registry_client(self.settings, self.secrets)
-            images = ClusterImages(info.id, registries, self.settings.builds.registry)
+            images = ClusterImages(info.id, registries, options.registry or self.settings.builds.registry)
             return KubernetesProvider(
                 located, client, owner=self.owner, secrets=self.secrets, options=options, images=images
             )

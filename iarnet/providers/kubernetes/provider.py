@@ -75,9 +75,8 @@ class KubernetesProvider(NativeServicesMixin):
         options: KubernetesOptions,
         images: ClusterImages,
     ) -> None:
-        self.info = info.model_copy(
-            update={"capabilities": CAPABILITIES.model_copy(update=describe_networking(options))}
-        )
+        features = {**describe_networking(options), "image_delivery": images.delivery}
+        self.info = info.model_copy(update={"capabilities": CAPABILITIES.model_copy(update=features)})
         self.cluster = Cluster(client, owner, options)
         """What the provider shares with its gateway."""
         self.images = images
@@ -97,6 +96,14 @@ class KubernetesProvider(NativeServicesMixin):
         """Push the image to the cluster's registry if only `source` has it. The kubelet pulls it in `deploy`."""
         await self.cluster.watch(kinds.POD)
         await self.images.ensure(image, source, self.info.architecture)
+
+    async def is_image_pushed(self, image: str) -> bool:
+        """Return whether the cluster's registry has a built image."""
+        return await self.images.is_pushed(image, self.info.architecture)
+
+    async def check_image(self, app: str, image: str, source: ImageSource | None) -> None:
+        """Check that an image can reach the cluster, without pushing it."""
+        await self.images.check(app, image, source, self.info.architecture)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the image's `VOLUME` paths, or None if they are unknown."""
