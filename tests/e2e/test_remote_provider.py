@@ -152,7 +152,7 @@ def test_a_node_without_an_engine_builds_on_a_provider(
     dockerfile = 'FROM busybox:stable\nRUN echo afar > /built\nCMD ["sleep", "1000"]\n'
     source = repository(repositories / "built", Dockerfile=dockerfile)
     engineless.ok("deploy", source.url, "--name", "built")
-    assert engineless.ok("exec", "built", "built", "cat", "/built").out.strip() == "afar"
+    assert engineless.ok("exec", "built", "web", "cat", "/built").out.strip() == "afar"
     engineless.ok("delete", "built", "--yes")
     assert list_engine_objects(docker_url, "built") == []
     engineless.ok("providers", "rm", "builder", "--yes")
