@@ -26,11 +26,11 @@ class LoadResult:
 
 
 @contextmanager
-def generate_load(port: int, *, per_s: int = 50, path: str = "/") -> Iterator[LoadResult]:
-    """Send `per_s` requests a second to a local port, one connection each, until the block ends."""
+def generate_load(port: int, *, per_s: int = 50, path: str = "/", host: str = "127.0.0.1") -> Iterator[LoadResult]:
+    """Send `per_s` requests a second to a port, one connection each, until the block ends."""
     seen = LoadResult()
     done = threading.Event()
-    thread = threading.Thread(target=lambda: asyncio.run(_generate(port, path, per_s, seen, done)))
+    thread = threading.Thread(target=lambda: asyncio.run(_generate(host, port, path, per_s, seen, done)))
     thread.start()
     try:
         yield seen
@@ -39,21 +39,21 @@ def generate_load(port: int, *, per_s: int = 50, path: str = "/") -> Iterator[Lo
         thread.join()
 
 
-async def _generate(port: int, path: str, per_s: int, seen: LoadResult, done: threading.Event) -> None:
+async def _generate(host: str, port: int, path: str, per_s: int, seen: LoadResult, done: threading.Event) -> None:
     waiting: set[asyncio.Task[None]] = set()
     async with asyncio.TaskGroup() as group:
         while not done.is_set():
             if len(waiting) < _QUEUE_S * per_s:
-                waiting.add(one := group.create_task(_send_request(port, path, seen)))
+                waiting.add(one := group.create_task(_send_request(host, port, path, seen)))
                 one.add_done_callback(waiting.discard)
             await asyncio.sleep(1 / per_s)
 
 
-async def _send_request(port: int, path: str, seen: LoadResult) -> None:
+async def _send_request(host: str, port: int, path: str, seen: LoadResult) -> None:
     begun = time.monotonic()
     try:
         async with asyncio.timeout(_TIMEOUT_S):
-            status, body = await get(port, path)
+            status, body = await get(port, path, host)
         problem = "" if status == 200 else f"{status} {body}"
     except (OSError, TimeoutError, ValueError) as error:
         problem = repr(error)
@@ -64,9 +64,9 @@ async def _send_request(port: int, path: str, seen: LoadResult) -> None:
         seen.answers[body] = seen.answers.get(body, 0) + 1
 
 
-async def get(port: int, path: str = "/") -> tuple[int, str]:
+async def get(port: int, path: str = "/", host: str = "127.0.0.1") -> tuple[int, str]:
     """Return status and body. Raises `ValueError` for a truncated response."""
-    reader, writer = await asyncio.open_connection("127.0.0.1", port)
+    reader, writer = await asyncio.open_connection(host, port)
     try:
         writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n".encode())
         head, separator, body = (await reader.read(-1)).partition(b"\r\n\r\n")
