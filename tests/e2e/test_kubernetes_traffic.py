@@ -49,7 +49,7 @@ def site(
     with kubernetes_cluster.scope() as kube:
         namespace, image = kube.create_namespace(), kube.push_image(IMAGE)
         settings = {"IARNET_KUBERNETES__KUBECONFIG": str(kube.kubeconfig), "IARNET_KUBERNETES__NAMESPACE": namespace}
-        settings["IARNET_BUILDS__ALLOWED_HOSTS"] = json.dumps([kube.registry])
+        settings |= {"IARNET_BUILDS__ALLOWED_HOSTS": kube.registry, "IARNET_DOCKER__HOST": "", "IARNET_MODE": "k8s"}
         with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as node:
             yield Site(node, kube, namespace, image)
 
@@ -97,7 +97,7 @@ def test_applications_with_the_same_component_names_stay_apart(site: Site, tmp_p
     domain = node.api("GET", "/api/v1/communication/domains").json()["domains"][0]
     assert (domain["state"], domain["url"]) == ("ready", "https://north.localhost")
     assert "do not support routes" in node.cli("routes", "add", "north", "web", "--to", "api").err
-    assert "no traffic statistics" in node.ok("routes", "ls", "north").out
+    assert "no traffic statistics" in node.ok("routes", "ls", "north").err
 
     for app in apis:
         node.ok("delete", app, "--yes")

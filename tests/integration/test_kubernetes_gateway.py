@@ -72,7 +72,7 @@ class Rig:
     async def fetch(self, instance: Instance, host: str) -> str:
         """Request a page from within an instance, until the cluster has routed the name."""
         script = (
-            f"for i in $(seq 60); do wget -T 2 -qO- http://{host}:8080 2>/dev/null && exit; sleep 1; done; exit 1"
+            f"for i in $(seq 60); do timeout 5 wget -qO- http://{host}:8080 2>/dev/null && exit; sleep 1; done; exit 1"
         )
         return (await self.harness.run(instance.name, "sh", "-c", script)).strip()
 
@@ -179,7 +179,7 @@ async def test_a_deleted_service_returns_with_its_address_and_an_unchanged_one_i
     assert after["spec"]["clusterIP"] == stored.address
 
 
-async def test_a_load_balancers_address_reaches_the_store_and_the_pod(
+async def test_a_load_balancers_address_reaches_the_pod_and_survives_a_stop(
     kube: KubernetesCluster, tmp_path: Path
 ) -> None:
     async with open_rig(kube, tmp_path, service_type="LoadBalancer") as rig:
@@ -196,6 +196,19 @@ async def test_a_load_balancers_address_reaches_the_store_and_the_pod(
         assert [port["port"] for port in public["spec"]["ports"]] == [80]
         instance = await rig.start("web", env=(EnvVar(name="APP_URL", value=f"http://{PENDING_PUBLIC_HOST}:80/a"),))
         assert "APP_URL=http://balancer.example:80/a" in await rig.harness.run(instance.name, "env")
+
+        harness = rig.harness
+        await rig.store.apps.set_running(harness.app, 1, "0" * 40, 0)
+        await harness.provider.remove(instance.name, 1)
+        await rig.store.instances.delete(instance.name)
+        await rig.serve()
+        await harness.provider.release(harness.app, 1)
+        assert await harness.provider.list_managed_objects(harness.owner) == []
+        (restarted,) = await rig.serve({"component": "web", "host_port": 80})
+        assert restarted.public_host == "balancer.example"
+        await rig.store.apps.set_status(harness.app, "deleting")
+        await rig.serve()
+        assert await rig.list(kinds.SERVICE) == []
 
 
 async def test_a_load_balancer_without_an_address_is_refused(kube: KubernetesCluster, tmp_path: Path) -> None:

@@ -10,8 +10,18 @@ if (!API_URL || !URL.canParse(API_URL)) {
   process.exit(1);
 }
 
-function ask(path, options) {
-  return fetch(new URL(path, API_URL), { signal: AbortSignal.timeout(25_000), ...options });
+let stopping = false;
+
+/** Ask the api. A GET is repeated once, because an instance that stops closes its keep-alive connections. */
+async function ask(path, options) {
+  const request = () => fetch(new URL(path, API_URL), { signal: AbortSignal.timeout(25_000), ...options });
+  try {
+    return await request();
+  } catch (error) {
+    const wasClosed = ["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"].includes(error.cause?.code);
+    if (!wasClosed || (options?.method ?? "GET") !== "GET") throw error;
+    return request();
+  }
 }
 
 /** The JSON that the api answers with, an error status included, or `otherwise` when it does not answer. */
@@ -36,6 +46,7 @@ async function body(request) {
 }
 
 function send(response, code, type, content) {
+  if (stopping) response.setHeader("connection", "close");
   response.writeHead(code, { "content-type": type }).end(content);
 }
 
@@ -97,10 +108,11 @@ const server = http.createServer((request, response) => {
   });
 });
 
+/** Clients with an open connection get a second to learn that it closes; otherwise their next request could fail. */
 function stop() {
-  server.close(() => process.exit(0));
-  server.closeIdleConnections();
-  setTimeout(() => process.exit(0), 2000).unref();
+  stopping = true;
+  server.getConnections((error, count) => setTimeout(() => server.close(() => process.exit(0)), count ? 1000 : 0));
+  setTimeout(() => process.exit(0), 3000).unref();
 }
 
 process.on("SIGTERM", stop);

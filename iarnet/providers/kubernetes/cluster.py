@@ -89,6 +89,11 @@ def is_terminating(found: Object) -> bool:
     return "deletionTimestamp" in found["metadata"]
 
 
+def is_load_balancer(found: Object) -> bool:
+    """Return whether an object is a Service of type LoadBalancer whose deletion has not started."""
+    return found.get("spec", {}).get("type") == "LoadBalancer" and not is_terminating(found)
+
+
 def get_condition(found: Object, name: str) -> Object:
     """Return one of the conditions in an object's status, or an empty dictionary."""
     conditions = found.get("status", {}).get("conditions") or ()

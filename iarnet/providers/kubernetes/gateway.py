@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 
 import structlog
 
-from iarnet.errors import GatewayError, GatewayRefused, GatewayUnavailable, IarnetError
+from iarnet.errors import GatewayError, GatewayRefused, GatewayUnavailable, IarnetError, NotFound
 from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import (
@@ -21,7 +21,7 @@ from iarnet.models.traffic import (
 from iarnet.models.tunnels import TunnelGateway
 from iarnet.providers.base import SecretReader
 from iarnet.providers.kubernetes import kinds
-from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command
+from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_load_balancer
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
@@ -177,7 +177,8 @@ class KubernetesGateway:
         applied: dict[str, object] = {}
         while True:
             try:
-                if not (stored := await self._list_apps()):
+                # The store has no record of the load balancers of stopped apps.
+                if not (stored := await self._list_apps()) and self._cluster.options.service_type == "NodePort":
                     await self._is_used.wait()
                 objects = await watch_traffic_objects(self._cluster)
                 versions = objects.list_versions()
@@ -241,7 +242,7 @@ class KubernetesGateway:
             with self._translate_errors():
                 objects = await watch_traffic_objects(self._cluster)
                 refusals = await self._apply_objects(app, services, objects)
-                if await_load_balancers:
+                if await_load_balancers and services:
                     await self._await_load_balancers(app, objects)
                 await self._record_addresses(app, services, objects)
         except GatewayRefused as error:
@@ -267,7 +268,10 @@ class KubernetesGateway:
         if services or specs:
             await ensure_namespace(self._cluster, app)
             manifests += builder.build_network_policies(s for s in services if s.host_port or s in routed.values())
-        await objects.delete_obsolete(app, [*manifests, *(each for pair in ingresses.values() for each in pair)])
+        kept = [] if services or specs else await self._list_parked_load_balancers(app, objects)
+        await objects.delete_obsolete(
+            app, [*manifests, *kept, *(each for pair in ingresses.values() for each in pair)]
+        )
         await objects.apply(manifests)
         for host, pair in ingresses.items():
             try:
@@ -278,6 +282,16 @@ class KubernetesGateway:
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
         self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
         return refusals
+
+    async def _list_parked_load_balancers(self, app: str, objects: TrafficObjects) -> list[Object]:
+        """Return the load balancers of a stopped app. New ones would have other addresses."""
+        try:
+            stored = await self._store.apps.get(app)
+        except NotFound:
+            return []
+        if stored.status == "deleting" or not stored.revision or await self._store.instances.list(app):
+            return []
+        return [found for found in objects.list_all(app) if is_load_balancer(found)]
 
     async def _list_domains(self, app: str, services: Sequence[Service]) -> dict[Domain, Service]:
         """Return the domains that an Ingress serves. The node's own gateway serves those of a split application."""
@@ -307,8 +321,7 @@ class KubernetesGateway:
 
     async def _await_load_balancers(self, app: str, objects: TrafficObjects) -> None:
         def list_pending() -> list[Object]:
-            balanced = (s for s in objects.list_all(app) if s.get("spec", {}).get("type") == "LoadBalancer")
-            return [s for s in balanced if not (get_load_balancer_host(s) or "deletionTimestamp" in s["metadata"])]
+            return [s for s in objects.list_all(app) if is_load_balancer(s) and not get_load_balancer_host(s)]
 
         with suppress(TimeoutError):
             await self._cluster.cache.wait_for(lambda: not list_pending(), timeout_s=self._load_balancer_timeout_s)

@@ -3,7 +3,7 @@
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.claims import get_volume_key
-from iarnet.providers.kubernetes.cluster import is_terminating
+from iarnet.providers.kubernetes.cluster import is_load_balancer, is_terminating
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.names import APP_LABEL
 from iarnet.providers.kubernetes.workloads import WorkloadView
@@ -12,7 +12,7 @@ from iarnet.providers.kubernetes.workloads import WorkloadView
 async def list_resources(view: WorkloadView) -> list[tuple[ManagedResource, Object]]:
     """Return each of the owner's resources with its object, whose UID is the resource's ID.
 
-    A namespace with claims is omitted, because it must stay for as long as they do.
+    A namespace with claims or load balancers is omitted, because it must stay for as long as they do.
     """
     cluster, names = view.cluster, view.cluster.names
     claims = (await cluster.watch(kinds.PERSISTENT_VOLUME_CLAIM)).list()
@@ -36,12 +36,13 @@ async def list_resources(view: WorkloadView) -> list[tuple[ManagedResource, Obje
                 misnamed=misnamed,
             )
             resources.append((resource, claim))
-    with_claims = {claim["metadata"]["namespace"] for claim in claims}
+    load_balancers = filter(is_load_balancer, (await cluster.watch(kinds.SERVICE)).list())
+    retained = {found["metadata"]["namespace"] for found in (*claims, *load_balancers)}
     for namespace in namespaces:
         metadata, app = namespace["metadata"], _get_app(namespace)
         if (
             metadata["name"] == names.namespace(app)
-            and metadata["name"] not in with_claims
+            and metadata["name"] not in retained
             and not is_terminating(namespace)
         ):
             resource = ManagedResource(kind="network", id=metadata["uid"], name=metadata["name"], app=app)

@@ -4,7 +4,13 @@ import asyncio
 
 from iarnet.errors import Conflict
 from iarnet.providers.kubernetes import kinds
-from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, get_condition, is_terminating
+from iarnet.providers.kubernetes.cluster import (
+    Cluster,
+    format_describe_command,
+    get_condition,
+    is_load_balancer,
+    is_terminating,
+)
 from iarnet.providers.kubernetes.kinds import Object
 
 _TERMINATION_TIMEOUT_S = 90.0
@@ -56,7 +62,7 @@ async def ensure_namespace(cluster: Cluster, app: str) -> str:
 
 
 async def remove_namespace(cluster: Cluster, app: str) -> None:
-    """Start deleting the application's namespace, unless it has claims, instances or objects of someone else."""
+    """Start deleting the application's namespace, unless `list_retained_objects` finds anything in it."""
     if cluster.names.shared_namespace:
         return
     found = (await cluster.watch(kinds.NAMESPACE)).get(None, cluster.names.namespace(app))
@@ -73,7 +79,7 @@ async def list_retained_objects(cluster: Cluster, namespace: str) -> list[Object
         for found in objects
         if not is_terminating(found)
         and found["metadata"]["name"] not in _GENERATED_NAMES
-        and (found["kind"] in _IN_USE_KINDS or not cluster.names.owns(found))
+        and (found["kind"] in _IN_USE_KINDS or is_load_balancer(found) or not cluster.names.owns(found))
     ]
 
 
@@ -86,5 +92,5 @@ def _terminating_error(cluster: Cluster, namespace: Object, reason: str) -> Conf
     return Conflict(
         f"Namespace {namespace['metadata']['name']} is terminating: {reason}.",
         where=f"provider {cluster.provider_id}",
-        hint=f"Find what blocks its deletion with `{format_describe_command(namespace)}`, remove that, and try again.",
+        hint=f"Find what blocks its deletion with `{format_describe_command(namespace)}` and remove it, then retry.",
     )
