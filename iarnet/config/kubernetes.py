@@ -37,6 +37,7 @@ _OptionalName = Annotated[str, _require_match(f"({_DNS_SUBDOMAIN})?", _NAME_RULE
 _LabelKey = Annotated[str, _require_match(_LABEL_KEY, "must be a label key such as kubernetes.io/arch")]
 _LabelValue = Annotated[str, _require_match(f"({_LABEL_VALUE})?", "must be a label value such as ssd")]
 _Toleration = Annotated[str, _require_match(_TOLERATION.pattern, "must look like KEY[=VALUE][:NoSchedule]")]
+_Size = Annotated[str, _require_match(r"[1-9][0-9]{0,5}[MGT]i", "must be a size such as 20Gi")]
 _Host = Annotated[str, _require_match(r"[A-Za-z0-9.-]*|[0-9a-fA-F:]+", "must be a host name or an IP address")]
 
 
@@ -65,6 +66,9 @@ class KubernetesOptions(Value):
     )
     registry: Annotated[str, AfterValidator(validate_registry_prefix)] = Field(
         default="", description="registry and path for the images of this cluster; empty uses `builds.registry`"
+    )
+    volume_size: _Size = Field(
+        default="5Gi", description="size of a new volume, unless its component requests storage"
     )
     pull_secrets: tuple[_Name, ...] = Field(
         default=(), description="existing Secrets in the namespace with which the cluster pulls images"

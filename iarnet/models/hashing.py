@@ -19,6 +19,7 @@ HASHED_FIELDS: Mapping[str, tuple[str, ...]] = {
         *("resources", "health", "user", "capabilities", "working_dir", "aliases", "files", "container"),
         "secret_versions",
         "image_volumes",
+        "singleton",
     ),
     "BuildSpec": ("context", "dockerfile", "dockerfile_inline", "target", "args", "overlay"),
     "ContainerOptions": (

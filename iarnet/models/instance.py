@@ -28,7 +28,8 @@ class InstanceSpec(Value):
     `name` is `iarnet-{app}-{component}-r{revision}-{replica}`. `aliases` are the instance's host names on the app's
     network. `gateway_hosts` maps the host names that it reaches through the gateway to their address index (see
     `ServedPort`). `network_size` is the peak number of concurrent instances of the app, including this one.
-    `secret_versions` holds the version of each secret by name, so that a rotation changes the hash.
+    `secret_versions` holds the version of each secret by name, so that a rotation changes the hash. `singleton` is
+    set only for a platform that replaces instances by itself, which must then never run two at the same time.
     """
 
     name: str = Field(pattern=r"^[a-z0-9][a-z0-9-]{0,120}$")
@@ -57,6 +58,7 @@ class InstanceSpec(Value):
     files: tuple[ContainerFile, ...] = ()
     container: ContainerOptions = ContainerOptions()
     secret_versions: dict[str, str] = {}
+    singleton: bool = False
 
     @property
     def spec_hash(self) -> str:

@@ -13,6 +13,7 @@ class PlacementDemand(Value):
         architectures: The CPU architectures for which its image exists; empty if unknown.
         container_options: The fields of `ContainerOptions` that it sets.
         peer_refusal: What it asks for that no peer allows, if anything.
+        pod_refusal: Why it cannot run on Kubernetes and what to do about it, if so.
         refused_by: The providers whose owners have refused it during this change.
         pinned: The only provider that may run it.
         replica_pins: The only provider that may run a replica, by replica number.
@@ -30,6 +31,7 @@ class PlacementDemand(Value):
     architectures: tuple[str, ...] = ()
     container_options: tuple[str, ...] = ()
     peer_refusal: str = ""
+    pod_refusal: str = ""
     refused_by: tuple[str, ...] = ()
     constraints: PlacementConstraints = PlacementConstraints()
     pinned: str | None = None

@@ -73,6 +73,8 @@ def filter_by_capabilities(demands: Sequence[PlacementDemand], state: ProviderSt
         known = demand.container_options if supported.container_options is None else supported.container_options
         if unsupported := [name for name in demand.container_options if name not in known]:
             return f"{demand.component} sets {', '.join(unsupported)}, which the provider does not support"
+        if demand.pod_refusal and state.info.type == "kubernetes":
+            return f"{demand.component} {demand.pod_refusal}"
     return None
 
 

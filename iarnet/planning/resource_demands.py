@@ -10,6 +10,7 @@ from iarnet.models.lease import Lease
 from iarnet.models.peer_workloads import find_component_refusal
 from iarnet.models.placement import Placement, PlacementDemand
 from iarnet.models.plan import Operation
+from iarnet.models.pod_limits import find_pod_refusal
 from iarnet.models.provider import ProviderState
 from iarnet.models.resources import Resources
 from iarnet.models.variables import SECRET_REFERENCE
@@ -20,7 +21,7 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
     """Return a component's placement demand. `architectures` are those of its image, if known."""
     if not component.replicas:  # nothing runs, so nothing may split the application or refuse it
         return PlacementDemand(component=component.name, resources=component.resources, replicas=0)
-    refusal = find_component_refusal(component)
+    refusal, pod = find_component_refusal(component), find_pod_refusal(component)
     return PlacementDemand(
         component=component.name,
         resources=component.resources,
@@ -33,6 +34,7 @@ def placement_demand(component: Component, architectures: tuple[str, ...] = ()) 
         architectures=architectures,
         container_options=tuple(component.container.model_dump(exclude_defaults=True)),
         peer_refusal=refusal.request if refusal else "",
+        pod_refusal=f"{pod.request}, which is not possible on Kubernetes ({pod.advice})" if pod else "",
         constraints=component.placement or PlacementConstraints(),
     )
 

@@ -31,7 +31,7 @@ async def probe_port(check: HealthCheck, host: str, port: int, dial: Dialer = di
         async with asyncio.timeout(check.timeout_s), dial(host, port) as (reader, writer):
             if check.type != "http":
                 return ProbeResult(ready=True, detail=f"{target}: connected")
-            return _evaluate_status_line(
+            return evaluate_status_line(
                 check.min_failure_status, target, await _read_status_line(reader, writer, check.path)
             )
     except TimeoutError:
@@ -40,7 +40,8 @@ async def probe_port(check: HealthCheck, host: str, port: int, dial: Dialer = di
         return ProbeResult(ready=False, detail=f"{target}: {os.strerror(e.errno) if e.errno else e}")
 
 
-async def _read_status_line(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str) -> bytes:
+def build_http_request(path: str) -> bytes:
+    """Return the request of an HTTP health check."""
     head = (
         f"GET {path} HTTP/1.1",
         f"Host: {HEALTH_CHECK_HOST}",
@@ -48,7 +49,11 @@ async def _read_status_line(reader: asyncio.StreamReader, writer: asyncio.Stream
         "Accept: */*",
         "Connection: close",
     )
-    writer.write("\r\n".join((*head, "", "")).encode())
+    return "\r\n".join((*head, "", "")).encode()
+
+
+async def _read_status_line(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, path: str) -> bytes:
+    writer.write(build_http_request(path))
     await writer.drain()
     try:
         return await reader.readline()
@@ -56,7 +61,8 @@ async def _read_status_line(reader: asyncio.StreamReader, writer: asyncio.Stream
         return b""
 
 
-def _evaluate_status_line(healthy_below: int, target: str, status_line: bytes) -> ProbeResult:
+def evaluate_status_line(healthy_below: int, target: str, status_line: bytes) -> ProbeResult:
+    """Return the result of an HTTP health check of `target`, which passes with a status below `healthy_below`."""
     fields = status_line.decode("latin-1").split(maxsplit=2)
     if len(fields) < 2 or not fields[0].startswith("HTTP/") or not fields[1].isdigit():
         return ProbeResult(ready=False, detail=f"{target}: not an HTTP response ({status_line[:80]!r})")

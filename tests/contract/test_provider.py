@@ -492,6 +492,7 @@ async def test_waiting_reports_failures_and_changes_nothing(harness: ProviderHar
     with pytest.raises(InstanceExited, match="disappeared"):
         await harness.provider.wait_ready(spec, "started")
     await harness.provider.deploy(spec)
+    await _until_ready(harness, spec.name)
     await harness.break_readiness(spec.name)
     await _until_not_ready(harness, spec.name)
     with pytest.raises(NotReady, match="did not become ready"):

@@ -4,7 +4,6 @@ from collections.abc import Iterable
 
 from iarnet.errors import Conflict, VolumeUnavailable
 from iarnet.models.instance import InstanceSpec
-from iarnet.models.resources import GIB
 from iarnet.models.volume import parse_image_volume_key
 from iarnet.providers.container_inputs import VolumeMount, list_volume_mounts, normalize_path
 from iarnet.providers.kubernetes import kinds
@@ -14,7 +13,6 @@ from iarnet.providers.kubernetes.names import APP_LABEL, NAME_ANNOTATION
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
 _PATH_ANNOTATION = "iarnet.path"
-_DEFAULT_BYTES = GIB
 _DELETION_TIMEOUT_S = 60.0
 
 
@@ -57,7 +55,7 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
         "metadata": {"name": name, "namespace": namespace, "labels": labels, "annotations": annotations},
         "spec": {
             "accessModes": ["ReadWriteOnce"],
-            "resources": {"requests": {"storage": str(spec.resources.storage_bytes or _DEFAULT_BYTES)}},
+            "resources": {"requests": {"storage": str(spec.resources.storage_bytes or options.volume_size)}},
             **({"storageClassName": options.storage_class} if options.storage_class else {}),
         },
     }

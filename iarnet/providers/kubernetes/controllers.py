@@ -25,7 +25,7 @@ def select_controller_kind(spec: InstanceSpec, *, has_volumes: bool) -> Kind:
     """Return the kind of an instance's controller. Only a StatefulSet never has two pods at the same time."""
     if spec.kind == "job":
         return kinds.JOB
-    return kinds.STATEFUL_SET if has_volumes else kinds.DEPLOYMENT
+    return kinds.STATEFUL_SET if has_volumes or spec.singleton else kinds.DEPLOYMENT
 
 
 def build_controller(spec: InstanceSpec, template: Object, volumes: Iterable[str], names: KubernetesNames) -> Object:

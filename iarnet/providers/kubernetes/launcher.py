@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from iarnet.errors import SpecMismatch
 from iarnet.models.instance import InstanceSpec
 from iarnet.providers.base import SecretReader
-from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.claims import ensure_claim, list_claim_mounts
 from iarnet.providers.kubernetes.cluster import Cluster, format_describe_command, is_terminating
@@ -28,17 +27,25 @@ from iarnet.providers.kubernetes.workloads import WorkloadView
 from iarnet.runtime import fault_injection
 
 
-async def create_workload(view: WorkloadView, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> Workload:
+async def create_workload(
+    view: WorkloadView, spec: InstanceSpec, image: PodImage, secrets: SecretReader, *, copy_files: bool = True
+) -> Workload:
     """Create an instance's namespace, claims and controller unless they exist, without starting it.
 
-    The controller comes before its Secret and ConfigMap, so that it can own them from the start.
+    The controller comes before its Secret and ConfigMap, so that it can own them from the start. `copy_files` is
+    passed to `build_pod_template`.
 
     Raises:
         SpecMismatch: A name belongs to an unmanaged object, or to a controller with another spec.
     """
     cluster, names = view.cluster, view.cluster.names
     mounts = await list_claim_mounts(cluster, spec, image.volume_paths)
-    manifest = await _build_manifest(cluster, spec, image, mounts, secrets)
+    data = await _resolve_data(cluster, spec, image, secrets)
+    template = build_pod_template(
+        spec, data, image=image, mounts=mounts, names=names, options=cluster.options, copy_files=copy_files
+    )
+    add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
+    manifest = build_controller(spec, template, (mount.key for mount in mounts), names)
     await ensure_namespace(cluster, spec.app)
     fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
     for mount in mounts:
@@ -95,15 +102,6 @@ async def require_no_foreign_controller(cluster: Cluster, name: str) -> None:
         for found in await cluster.client.list(kind, namespace, fields=selector):
             if not (cluster.names.owns(found) and read_identity(found, cluster.provider_id)):
                 raise cluster.build_foreign_error(found, needed_by=name)
-
-
-async def _build_manifest(
-    cluster: Cluster, spec: InstanceSpec, image: PodImage, mounts: Sequence[VolumeMount], secrets: SecretReader
-) -> Object:
-    data, names = await _resolve_data(cluster, spec, image, secrets), cluster.names
-    template = build_pod_template(spec, data, image=image, mounts=mounts, names=names, options=cluster.options)
-    add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
-    return build_controller(spec, template, (mount.key for mount in mounts), names)
 
 
 async def _resolve_data(cluster: Cluster, spec: InstanceSpec, image: PodImage, secrets: SecretReader) -> PodData:

@@ -31,6 +31,8 @@ NAME_ANNOTATION = "iarnet.name"
 
 CONTAINER_NAME = "main"
 """The container of a pod that runs the instance."""
+COPY_CONTAINER_NAME = "copy-files"
+"""The init container that gives empty volumes the image's files."""
 
 MAX_LABEL_LENGTH = 63
 # A StatefulSet appends 11 characters to its name for the label `controller-revision-hash`.

@@ -44,6 +44,7 @@ RULES = (
     Rule("", "pods/log", ("get",)),
     # A WebSocket upgrade is a GET request, and newer API servers check `create` as well.
     Rule("", "pods/exec", ("get", "create")),
+    Rule("", "pods/portforward", ("get", "create"), feature="the HTTP status in health checks of the path /"),
     Rule("", "events", _READ),
     Rule("", "services", _MANAGE),
     Rule("", "secrets", _MANAGE),

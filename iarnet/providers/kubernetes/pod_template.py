@@ -2,25 +2,22 @@
 
 import json
 import math
-import re
 from collections.abc import Sequence
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused
 from iarnet.models.component import HEALTH_CHECK_HOST, HealthCheck
-from iarnet.models.instance import InstanceSpec
+from iarnet.models.instance import InstanceSpec, PortBinding
+from iarnet.models.pod_limits import TMPFS_SIZE, find_pod_refusal
 from iarnet.models.volume import build_volume_key
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
-from iarnet.providers.kubernetes.names import CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
+from iarnet.providers.kubernetes.names import CONTAINER_NAME, COPY_CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
 from iarnet.providers.kubernetes.pod_data import PodData
 
-CONTAINER_OPTIONS = (
-    *("extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin", "stop_grace_period_s", "drain_timeout_s"),
-    *("read_only", "tmpfs", "code_volumes", "shm_bytes", "sysctls", "groups", "cap_drop", "runtime", "labels"),
-)
-"""The fields of `ContainerOptions` that a pod can honor."""
+COPY_UNSUPPORTED_STATUS = 127
+"""The exit code of the init container if the image lacks a program that copying its files requires."""
 
 _HOST_TOPOLOGY = "kubernetes.io/hostname"
 _BURST_MILLIS = 1000
@@ -30,9 +27,17 @@ _STARTUP_MARGIN_S = 30
 _VOLUME_GROUP = 10001
 # PostgreSQL and MySQL refuse a data directory that has the file system's `lost+found` in it.
 _VOLUME_DIRECTORY = "data"
-_USER = re.compile(r"(root|[0-9]{1,9})(?::(root|[0-9]{1,9}))?")
-_TMPFS_SIZE = re.compile(r"size=([0-9]+)([kmg]?)", re.IGNORECASE)
-_TMPFS_DEFAULTS = ("", "rw", "exec", "mode=1777", "mode=777", "mode=0777")
+# The arguments are pairs of a path in the image and the root of a claim. The marker lets an interrupted copy resume.
+_COPY_SCRIPT = f"""
+for program in mkdir ls cp rm; do command -v "$program" > /dev/null || exit {COPY_UNSUPPORTED_STATUS}; done
+while [ "$#" -gt 0 ]; do
+  data="$2/{_VOLUME_DIRECTORY}"
+  if mkdir -p "$data" && [ -d "$1" ] && [ -w "$data" ] && {{ [ -e "$2/copying" ] || [ -z "`ls -A "$data"`" ]; }}; then
+    : > "$2/copying" && {{ cp -a "$1/." "$data" || cp -Rf "$1/." "$data"; }} && rm -f "$2/copying" || exit 1
+  fi
+  shift 2
+done
+"""
 
 
 def build_pod_template(
@@ -43,10 +48,12 @@ def build_pod_template(
     mounts: Sequence[VolumeMount],
     names: KubernetesNames,
     options: KubernetesOptions,
+    copy_files: bool = True,
 ) -> Object:
     """Return a controller's `spec.template`, without what `add_pod_networking` adds.
 
-    The spec must have passed `check_supported`.
+    The spec must have passed `check_supported`. With `copy_files`, an init container gives each empty volume the
+    image's files at its path, as Docker does; that requires a shell in the image.
     """
     claims = {mount.key: f"volume-{index}" for index, mount in enumerate(mounts)}
     memory = _list_memory_directories(spec)
@@ -74,6 +81,7 @@ def build_pod_template(
     pull_secrets = [*options.pull_secrets, *([data.source] if data.has_pull_credentials else [])]
     pod = {
         "containers": [_omit_empty(container)],
+        "initContainers": [_build_copy_container(container, mounts, claims)] if mounts and copy_files else [],
         "volumes": [
             *(
                 {"name": name, "persistentVolumeClaim": {"claimName": names.claim(spec.app, key)}}
@@ -112,13 +120,12 @@ def build_pod_template(
 
 def check_supported(spec: InstanceSpec) -> None:
     """Raise `ProviderRefused` if the spec has a value that a pod cannot honor."""
-    if refusal := _find_refusal(spec):
-        problem, advice = refusal
+    if refusal := find_pod_refusal(spec):
         raise ProviderRefused(
-            f"{spec.component} {problem}, which is not possible on Kubernetes.",
+            f"{spec.component} {refusal.request}, which is not possible on Kubernetes.",
             where=spec.name,
             component=spec.component,
-            hint=f"{advice}, or run the component on a Docker provider.",
+            hint=f"Run the component on a Docker provider, or {refusal.advice}.",
         )
 
 
@@ -127,44 +134,26 @@ def is_probed_by_connection(check: HealthCheck) -> bool:
     return check.type == "http" and check.min_failure_status > 400
 
 
-def get_probe_port(check: HealthCheck, spec_ports: Sequence[tuple[int, str]]) -> int | None:
-    """Return the port of a check, which defaults to the first TCP port among pairs of port and protocol."""
-    return check.port or next((port for port, protocol in spec_ports if protocol == "tcp"), None)
+def get_probe_port(check: HealthCheck, ports: Sequence[PortBinding]) -> int | None:
+    """Return the port of a check, which defaults to the first TCP port."""
+    return check.port or next((binding.port for binding in ports if binding.protocol == "tcp"), None)
 
 
-def _find_refusal(spec: InstanceSpec) -> tuple[str, str] | None:
-    options = spec.container
-    tmpfs = (each for text in options.tmpfs.values() for each in text.split(","))
-    unsupported = {
-        ("sets {}", "Remove the setting"): (
-            name for name in options.model_dump(exclude_defaults=True) if name not in CONTAINER_OPTIONS
-        ),
-        ("runs as the user {}", "Use a numeric ID such as 1000:1000"): (
-            user for user in [spec.user] if user and not _USER.fullmatch(user)
-        ),
-        ("joins the group {}", "Use a numeric ID"): (group for group in options.groups if not group.isdecimal()),
-        ("needs the repository's files in the writable volume at {}", "Mount them read-only"): (
-            volume.path for volume in spec.volumes if volume.seed
-        ),
-        ("sets the owner of the file {}", "Remove its uid and gid"): (f.path for f in spec.files if f.uid or f.gid),
-        ("maps {} to the engine's host", "Give it an IP address"): (
-            host for host, address in options.extra_hosts.items() if address == "host-gateway"
-        ),
-        ("sets the tmpfs option {}", "Remove the option"): (
-            each for each in tmpfs if each not in _TMPFS_DEFAULTS and not _TMPFS_SIZE.fullmatch(each)
-        ),
+def _build_copy_container(main: Object, mounts: Sequence[VolumeMount], claims: dict[str, str]) -> Object:
+    arguments = [word.replace("$", "$$") for m in mounts for word in (m.path, f"/.iarnet/{claims[m.key]}")]
+    return {key: main[key] for key in ("image", "resources", "securityContext")} | {
+        "name": COPY_CONTAINER_NAME,
+        "command": ["sh", "-c", _COPY_SCRIPT, "sh", *arguments],
+        "volumeMounts": [{"name": name, "mountPath": f"/.iarnet/{name}"} for name in claims.values()],
+        "terminationMessagePolicy": "FallbackToLogsOnError",
     }
-    for (problem, advice), values in unsupported.items():
-        if value := next(values, None):
-            return problem.format(value), advice
-    return None
 
 
 def _list_memory_directories(spec: InstanceSpec) -> dict[str, str | None]:
     """Return the size limit of each in-memory directory, by path."""
 
     def parse_size(text: str) -> str | None:
-        match = _TMPFS_SIZE.search(text)
+        match = TMPFS_SIZE.search(text)
         return match[1] + (f"{match[2].upper()}i" if match[2] else "") if match else None
 
     shared_memory = {"/dev/shm": str(spec.container.shm_bytes)} if spec.container.shm_bytes else {}
@@ -222,7 +211,7 @@ def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
 def _build_probe_handler(spec: InstanceSpec, check: HealthCheck, command: list[str]) -> Object:
     if check.type == "command":
         return {"exec": {"command": command}}
-    port = get_probe_port(check, [(binding.port, binding.protocol) for binding in spec.ports])
+    port = get_probe_port(check, spec.ports)
     if port is None:
         raise ProviderRefused(
             f"Neither {spec.component} nor its {check.type} health check has a TCP port.",

@@ -18,6 +18,7 @@ from iarnet.errors import (
 from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, LogLine, LogQuery, ProbeResult
+from iarnet.models.pod_limits import POD_CONTAINER_OPTIONS
 from iarnet.models.provider import ProviderCapabilities, ProviderEvent, ProviderHealth, ProviderInfo, UsageSample
 from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
@@ -36,17 +37,20 @@ from iarnet.providers.kubernetes.inventory import list_resources
 from iarnet.providers.kubernetes.logs import stream_logs
 from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
-from iarnet.providers.kubernetes.pod_template import CONTAINER_OPTIONS, check_supported
-from iarnet.providers.kubernetes.readiness import probe_workload, wait_until_ready
+from iarnet.providers.kubernetes.pod_template import check_supported
+from iarnet.providers.kubernetes.probe import PodProber
+from iarnet.providers.kubernetes.readiness import wait_until_ready
 from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
-from iarnet.providers.kubernetes.start_failures import wait_for_start
+from iarnet.providers.kubernetes.start_failures import ShellMissing, wait_for_start
 from iarnet.providers.kubernetes.termination import stop_workload
 from iarnet.providers.kubernetes.usage import UsageReader
 from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
 from iarnet.providers.readiness import build_disappeared_error
 from iarnet.runtime import fault_injection
 
-CAPABILITIES = ProviderCapabilities(app_networks=False, port_inspection=False, container_options=CONTAINER_OPTIONS)
+CAPABILITIES = ProviderCapabilities(
+    app_networks=False, port_inspection=False, container_options=POD_CONTAINER_OPTIONS
+)
 """What every cluster supports. The rest depends on its options and its nodes."""
 
 
@@ -85,6 +89,7 @@ class KubernetesProvider(NativeServicesMixin):
         self._capacity = CapacityReader(self.cluster)
         self._health = HealthReader(self.cluster)
         self._usage = UsageReader(self.cluster)
+        self._prober = PodProber(client)
         self._epochs: dict[str, int] = {}
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
@@ -116,22 +121,12 @@ class KubernetesProvider(NativeServicesMixin):
         """
         self._validate_spec(spec)
         view = await watch_workloads(self.cluster)
-        is_new = False
         try:
-            async with self._lock(spec.name):
-                self._admit_epoch(view, spec.app, spec.epoch)
-                existing = view.get(spec.name)
-                is_new = existing is None or existing.instance.state == "created"
-                replaced_pods, notes = await self._launch(view, spec, existing)
-            started = await wait_for_start(view, spec.name, replaced_pods)
-        except IarnetError as error:
-            error.component = error.component or spec.component
-            if is_new and not isinstance(error, ProviderUnavailable | StaleEpoch):
-                await self._discard(view, spec)
-            raise
-        if started is None:
-            raise build_disappeared_error(spec)
-        return started.instance.model_copy(update={"notes": notes})
+            return await self._deploy(view, spec, copy_files=True)
+        except ShellMissing:
+            instance = await self._deploy(view, spec, copy_files=False)
+        note = f"{spec.image} has no shell, so files that it has at the paths of its volumes were not copied there."
+        return instance.model_copy(update={"notes": (*instance.notes, note)})
 
     async def remove(self, name: str, epoch: int) -> bool:
         """Stop the instance and delete its controller, which takes its Secret and ConfigMap along. Claims stay."""
@@ -229,12 +224,12 @@ class KubernetesProvider(NativeServicesMixin):
         self, spec: InstanceSpec, condition: DependencyCondition, started: Instance | None = None
     ) -> Instance:
         """Wait until the watch cache shows that the instance meets the condition."""
-        return await wait_until_ready(await watch_workloads(self.cluster), spec, condition)
+        return await wait_until_ready(await watch_workloads(self.cluster), self._prober, spec, condition)
 
     async def probe(self, name: str, check: HealthCheck) -> ProbeResult:
         """Return the result of the instance's health check."""
         view = await watch_workloads(self.cluster)
-        return await probe_workload(view, self._require_workload(view, name), check)
+        return await self._prober.probe(self._require_workload(view, name), check)
 
     async def execute(
         self, name: str, command: Sequence[str], *, stdin: bool = False, tty: bool = False
@@ -279,8 +274,28 @@ class KubernetesProvider(NativeServicesMixin):
         """Stop the watches and close all connections. Instances keep running."""
         await self.cluster.aclose()
 
+    async def _deploy(self, view: WorkloadView, spec: InstanceSpec, *, copy_files: bool) -> Instance:
+        is_new = False
+        try:
+            async with self._lock(spec.name):
+                self._admit_epoch(view, spec.app, spec.epoch)
+                existing = view.get(spec.name)
+                is_new = existing is None or existing.instance.state == "created"
+                replaced_pods, notes = await self._launch(view, spec, existing, copy_files=copy_files)
+            started = await wait_for_start(view, spec.name, replaced_pods)
+        except IarnetError as error:
+            error.component = error.component or spec.component
+            if isinstance(error, ShellMissing) or (
+                is_new and not isinstance(error, ProviderUnavailable | StaleEpoch)
+            ):
+                await self._discard(view, spec)
+            raise
+        if started is None:
+            raise build_disappeared_error(spec)
+        return started.instance.model_copy(update={"notes": notes})
+
     async def _launch(
-        self, view: WorkloadView, spec: InstanceSpec, existing: Workload | None
+        self, view: WorkloadView, spec: InstanceSpec, existing: Workload | None, *, copy_files: bool
     ) -> tuple[Collection[str], tuple[str, ...]]:
         """Start the instance unless it is running. Return the UIDs of the pods that it replaces, and any notes."""
         if existing and not self._needs_start(spec, existing):
@@ -290,7 +305,7 @@ class KubernetesProvider(NativeServicesMixin):
             # A Job that has failed never runs again.
             await self._remove_workload(view, existing)
             existing = None
-        workload = existing or await launcher.create_workload(view, spec, image, self._secrets)
+        workload = existing or await launcher.create_workload(view, spec, image, self._secrets, copy_files=copy_files)
         if not self._needs_start(spec, workload):
             return (), ()
         await launcher.write_pod_data(self.cluster, workload, spec, image, self._secrets)
@@ -329,6 +344,7 @@ class KubernetesProvider(NativeServicesMixin):
         was_killed = await stop_workload(view, workload)
         fault_injection.crash_if_fault_armed("kubernetes.controller.stopped")
         await self.cluster.delete(workload.controller)
+        self._prober.forget(workload.identity.name)
         return was_killed
 
     def _admit_epoch(self, view: WorkloadView, app: str, epoch: int) -> None:

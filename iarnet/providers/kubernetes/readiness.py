@@ -1,6 +1,7 @@
 """Waiting for an instance's readiness, which the kubelet probes and the watch cache reports."""
 
 import asyncio
+import time
 from contextlib import suppress
 
 from iarnet.errors import InstanceExited
@@ -8,15 +9,26 @@ from iarnet.models.component import HealthCheck
 from iarnet.models.edge import DependencyCondition
 from iarnet.models.instance import Instance, InstanceSpec, ProbeResult
 from iarnet.providers.kubernetes.controllers import Workload
+from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.start_failures import read_last_warning, wait_for_start
 from iarnet.providers.kubernetes.workloads import WorkloadView
-from iarnet.providers.readiness import JOB_TIMEOUT_S, build_disappeared_error, build_exit_error, build_timeout_error
+from iarnet.providers.readiness import (
+    JOB_TIMEOUT_S,
+    SERVER_ERROR_TIMEOUT_S,
+    build_disappeared_error,
+    build_exit_error,
+    build_server_error,
+    build_timeout_error,
+)
 
 # An instance without a health check is ready after running this long. The kubelet notices an exit within a second.
 _MIN_UPTIME_S = 2.0
+_REQUEST_INTERVAL_S = 0.5
 
 
-async def wait_until_ready(view: WorkloadView, spec: InstanceSpec, condition: DependencyCondition) -> Instance:
+async def wait_until_ready(
+    view: WorkloadView, prober: PodProber, spec: InstanceSpec, condition: DependencyCondition
+) -> Instance:
     """Wait until the instance meets `condition`, and return it. Raises as `Provider.wait_ready` does.
 
     The kubelet restarts a container at once after its first exit, so only the second is a failure.
@@ -30,28 +42,25 @@ async def wait_until_ready(view: WorkloadView, spec: InstanceSpec, condition: De
 
     await wait_for_start(view, spec.name)
     timeout_s = JOB_TIMEOUT_S if condition == "completed" else check.start_period_s
+    last, erroring_since = ProbeResult(ready=True), 0.0
     try:
         async with asyncio.timeout(timeout_s):
             while True:
                 workload = await view.cluster.cache.wait_for(find_settled, timeout_s=timeout_s)
-                if condition != "healthy" or await _confirm_health(view, workload, check):
+                if condition != "healthy":
                     return workload.instance
+                last = await prober.probe(workload, check)
+                if last.ready and (check.type != "none" or await _keeps_running(view, workload)):
+                    return workload.instance
+                erroring_since = (erroring_since or time.monotonic()) if last.server_error else 0.0
+                if erroring_since and time.monotonic() - erroring_since > SERVER_ERROR_TIMEOUT_S:
+                    raise build_server_error(spec, last.detail)
+                await asyncio.sleep(_REQUEST_INTERVAL_S)
     except TimeoutError:
         current = view.get(spec.name)
-        detail = await read_last_warning(view, current.pod) if current and current.pod else ""
-        raise build_timeout_error(spec, check, condition, detail or "its readiness probe has not passed") from None
-
-
-async def probe_workload(view: WorkloadView, workload: Workload, check: HealthCheck) -> ProbeResult:
-    """Return the result of an instance's health check."""
-    instance = workload.instance
-    if instance.state != "running":
-        state = instance.exit_description if instance.exit_code is not None else instance.message or instance.state
-        return ProbeResult(ready=False, running=False, detail=state)
-    if check.type == "none":
-        return ProbeResult(ready=True, detail="running")
-    verdict = "passes" if workload.is_ready else "fails"
-    return ProbeResult(ready=workload.is_ready, detail=f"the pod {verdict} its readiness probe")
+        warning = await read_last_warning(view, current.pod) if current and current.pod else ""
+        detail = last.detail if current and current.is_ready and not last.ready else warning
+        raise build_timeout_error(spec, check, condition, detail or "its health check has not passed") from None
 
 
 def _meets_condition(spec: InstanceSpec, workload: Workload, condition: DependencyCondition) -> bool:
@@ -70,11 +79,7 @@ def _meets_condition(spec: InstanceSpec, workload: Workload, condition: Dependen
     return False
 
 
-async def _confirm_health(view: WorkloadView, workload: Workload, check: HealthCheck) -> bool:
-    """Check what the kubelet's readiness does not show."""
-    if check.type != "none":
-        return True
-
+async def _keeps_running(view: WorkloadView, workload: Workload) -> bool:
     def has_changed() -> bool:
         current = view.get(workload.identity.name)
         return current is None or not current.is_ready or current.run_id != workload.run_id

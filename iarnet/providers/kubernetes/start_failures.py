@@ -19,6 +19,8 @@ from iarnet.providers.kubernetes.cache import Watch
 from iarnet.providers.kubernetes.cluster import format_describe_command, get_condition, is_terminating
 from iarnet.providers.kubernetes.controllers import Workload, format_reason, is_finished
 from iarnet.providers.kubernetes.kinds import Object
+from iarnet.providers.kubernetes.names import COPY_CONTAINER_NAME
+from iarnet.providers.kubernetes.pod_template import COPY_UNSUPPORTED_STATUS
 from iarnet.providers.kubernetes.workloads import WorkloadView
 
 START_TIMEOUT_S = 600.0
@@ -30,6 +32,10 @@ _SETTLE_S = 3.0
 _PROVISIONING_SETTLE_S = 30.0
 _PULL_REASONS = ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull")
 _CONTAINER_REASONS = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError", "StartError")
+
+
+class ShellMissing(InstanceFailed):
+    """The image lacks the programs with which its files are copied into its volumes."""
 
 
 class _Problem(NamedTuple):
@@ -110,7 +116,7 @@ class _Diagnosis:
         pod = workload.pod
         if pod is None or is_terminating(pod):
             return self.find_creation_problem(workload)
-        if is_finished(pod) and not workload.container and pod["status"].get("reason"):
+        if is_finished(pod) and pod["status"].get("reason") not in (None, "Evicted", "Terminated"):
             problem = f"was rejected by its node: {format_reason(pod['status'])}"
             hint = "Remove the setting that the message names, or ask the cluster's administrator to allow it."
             return _Problem(_build_error(ProviderRefused, workload, problem, hint), _SETTLE_S)
@@ -186,10 +192,14 @@ async def _watch_causes(view: WorkloadView, workload: Workload) -> _Diagnosis:
 
 
 def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
-    state = workload.container.get("state", {})
-    detail = state.get("waiting") or state.get("terminated") or {}
-    if detail.get("reason") == "CrashLoopBackOff":
-        detail = workload.container.get("lastState", {}).get("terminated", {})
+    copying = next(iter(pod["status"].get("initContainerStatuses") or ()), {})
+    is_copying = copying.get("name") == COPY_CONTAINER_NAME and _read_detail(copying).get("exitCode") != 0
+    detail = _read_detail(copying if is_copying else workload.container)
+    if is_copying and (detail.get("exitCode") or detail.get("reason") == "RunContainerError"):
+        has_run = detail["reason"] not in _CONTAINER_REASONS and detail["exitCode"] != COPY_UNSUPPORTED_STATUS
+        problem = f"could not copy its image's files into its volumes: {format_reason(detail)}"
+        hint = "Check that the volumes have free space, and that the component's user may read the files."
+        return _Problem(_build_error(InstanceFailed if has_run else ShellMissing, workload, problem, hint))
     # The kubelet limits its own pull rate, and retries.
     if detail.get("reason") in _PULL_REASONS and "QPS exceeded" not in detail.get("message", ""):
         problem = f"cannot pull its image {workload.identity.image}: {format_reason(detail)}"
@@ -203,6 +213,14 @@ def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
             _build_error(InstanceFailed, workload, f"failed to start: {format_reason(detail)}", hint), settle_s
         )
     return None
+
+
+def _read_detail(status: Object) -> Object:
+    """Return why a container is waiting or how it ended."""
+    state = status.get("state", {})
+    detail = state.get("waiting") or state.get("terminated") or {}
+    is_backing_off = detail.get("reason") == "CrashLoopBackOff"
+    return dict(status.get("lastState", {}).get("terminated", {}) if is_backing_off else detail)
 
 
 def _build_claim_error(workload: Workload, key: str, claim: Object, cause: Object) -> IarnetError:

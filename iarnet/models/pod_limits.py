@@ -1,0 +1,57 @@
+"""What a Kubernetes pod cannot honor. Placement and the provider both refuse it."""
+
+import re
+from typing import NamedTuple
+
+from iarnet.models.component import Component
+from iarnet.models.instance import InstanceSpec
+
+POD_CONTAINER_OPTIONS = (
+    *("extra_hosts", "dns_search", "dns_options", "init", "tty", "stdin", "stop_grace_period_s", "drain_timeout_s"),
+    *("read_only", "tmpfs", "code_volumes", "shm_bytes", "sysctls", "groups", "cap_drop", "runtime", "labels"),
+)
+"""The fields of `ContainerOptions` that a pod can honor."""
+
+TMPFS_SIZE = re.compile(r"size=([0-9]+)([kmg]?)", re.IGNORECASE)
+"""The only tmpfs option that an `emptyDir` can change."""
+
+_USER = re.compile(r"(root|[0-9]{1,9})(?::(root|[0-9]{1,9}))?")
+_TMPFS_DEFAULTS = ("", "rw", "exec", "mode=1777", "mode=777", "mode=0777")
+
+
+class PodRefusal(NamedTuple):
+    """`request` is a predicate of the component, such as "sets ulimits". `advice` is an imperative in lowercase."""
+
+    request: str
+    advice: str
+
+
+def find_pod_refusal(workload: Component | InstanceSpec) -> PodRefusal | None:
+    """Return the first thing that a component or an instance asks for and a pod cannot honor."""
+    options = workload.container
+    tmpfs = [each for text in options.tmpfs.values() for each in text.split(",")]
+    unsupported = {
+        ("sets {}", "remove the setting"): [
+            name for name in options.model_dump(exclude_defaults=True) if name not in POD_CONTAINER_OPTIONS
+        ],
+        ("runs as the user {}", "use a numeric ID such as 1000:1000"): [
+            user for user in [workload.user] if user and not _USER.fullmatch(user)
+        ],
+        ("joins the group {}", "use a numeric ID"): [name for name in options.groups if not name.isdecimal()],
+        ("needs the repository's files in the writable volume at {}", "mount them read-only"): [
+            volume.path for volume in workload.volumes if volume.seed
+        ],
+        ("sets the owner of the file {}", "remove its uid and gid"): [
+            file.path for file in workload.files if file.uid or file.gid
+        ],
+        ("maps {} to the engine's host", "give it an IP address"): [
+            host for host, address in options.extra_hosts.items() if address == "host-gateway"
+        ],
+        ("sets the tmpfs option {}", "remove the option"): [
+            each for each in tmpfs if each not in _TMPFS_DEFAULTS and not TMPFS_SIZE.fullmatch(each)
+        ],
+    }
+    for (request, advice), values in unsupported.items():
+        if values:
+            return PodRefusal(request.format(values[0]), advice)
+    return None
