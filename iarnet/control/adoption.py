@@ -34,7 +34,7 @@ from iarnet.models.resources import ProviderLimits
 from iarnet.network.base import PeerCalls, SealingCredentials
 from iarnet.providers.peer.candidates import describe_adopted_provider
 from iarnet.providers.peer.secrets import list_secret_names as list_spec_secrets
-from iarnet.secrets.base import SecretStore, app_secret_prefix
+from iarnet.secrets.base import SecretStore, app_secret_prefix, is_reserved_secret
 from iarnet.sharing.controllers import ControlTable
 from iarnet.sharing.leases import LeaseService
 from iarnet.store.base import Clock, Store
@@ -140,7 +140,7 @@ class AdoptionService:
             for each in recorded.providers
         }
         state = translate_state(recorded, providers, owner=self._owner, epoch=epoch)
-        missing = {*await self._restore_secrets(recorded), *list_git_credentials(recorded)}
+        missing = {*await self._restore_secrets(recorded, previous), *list_git_credentials(recorded)}
         claim = previous.model_copy(
             update={"controller_id": member.id, "controller_name": member.name, "epoch": epoch, "version": 0}
         )
@@ -275,7 +275,7 @@ class AdoptionService:
                 hint=f"Run `iarnet network trust {untrusted[0]}` first.",
             )
 
-    async def _restore_secrets(self, state: AppState) -> list[str]:
+    async def _restore_secrets(self, state: AppState, claim: ControlClaim) -> list[str]:
         """Store the recorded secrets, and return the names of those without a value.
 
         This node's own secrets are never replaced, and a record cannot gain access to one by naming it.
@@ -284,7 +284,15 @@ class AdoptionService:
         names = list_secret_names(state.app, state.revision)
         names |= {name for each in state.instances for name in list_spec_secrets(each.spec)}
         names |= {name for name in state.secrets if name.startswith(f"{app_secret_prefix(app)}/")}
-        yielded = any(e.role == "yielded" and e.claim.app == app for e in self._table.list_entries())
+        # Even one that does not exist yet: this node would later use the record's value, or disclose its own.
+        if reserved := sorted(name for name in names if is_reserved_secret(name, app)):
+            raise Conflict(
+                f"{app} uses a secret named {reserved[0]}, and that name is reserved on this node.",
+                where=reserved[0],
+                hint="Restore the controller, or deploy the application anew.",
+            )
+        known = self._table.find(claim.key)
+        yielded = known is not None and known.role == "yielded"
         for name in sorted(names):
             secret, is_own = state.secrets.get(name), name.startswith(f"{app_secret_prefix(app)}/")
             exists = await self._secrets.get_version(name) and not (is_own and yielded)

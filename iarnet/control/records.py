@@ -59,7 +59,7 @@ def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppSt
     Raises:
         Forbidden: This node is not an admin node.
         Unauthorized: The state was sealed for another claim.
-        InvalidInput: The state is malformed, or describes another application.
+        InvalidInput: The state is malformed, describes another application, or builds another's image.
     """
     app = record.claim.app
     try:
@@ -72,6 +72,11 @@ def open_record(credentials: SealingCredentials, record: ControlRecord) -> AppSt
     parts = (state.revision, *state.sources, *instances, *state.volumes, *state.services, *state.endpoints)
     if {state.app.name, *(part.app for part in (*parts, *state.routes))} != {app}:
         raise InvalidInput(f"The recorded state of {app} describes another application.", where=app, hint=_HINT)
+    # A build replaces any image of that name on the adopter's engine.
+    built = (state.revision.images.get(each.name, "") for each in state.revision.components if each.build)
+    if not all(image.startswith(f"iarnet/{app}:") for image in built):
+        message = f"The recorded state of {app} builds an image that is not its own."
+        raise InvalidInput(message, where=app, hint=_HINT)
     return state
 
 

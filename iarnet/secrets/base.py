@@ -6,6 +6,13 @@ from typing import Protocol
 from iarnet.models.component import EnvVar
 from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
 
+_RESERVED_PREFIXES = frozenset({"acme", "apps", "authority", "credentials", "leases", "tls"})
+
+
+def is_reserved_secret(name: str, app: str) -> bool:
+    """Return whether a node may use a secret of this name by itself, or for another application than `app`."""
+    return name.partition("/")[0] in _RESERVED_PREFIXES and not name.startswith(f"{app_secret_prefix(app)}/")
+
 
 def app_secret_prefix(app: str) -> str:
     """Return the name prefix of the secrets that an application's repository refers to.

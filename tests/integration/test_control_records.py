@@ -5,17 +5,19 @@ from base64 import b64decode
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import AsyncExitStack
 from datetime import timedelta
+from itertools import product
 from pathlib import Path
 from secrets import token_bytes, token_hex
 
 import pytest
 
+from iarnet.certificates.internal_ca import INTERNAL_CA_SECRET
 from iarnet.config.settings import Settings
 from iarnet.control.adoption import AdoptionService
 from iarnet.control.exchange import RecordExchange
 from iarnet.control.records import open_record, sign_record, verify_record
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound, StaleEpoch, Unauthorized
-from iarnet.models.component import EnvVar
+from iarnet.models.component import BuildSpec, EnvVar
 from iarnet.models.control import (
     EXCHANGE_RECORD,
     LIST_RECORDS,
@@ -114,7 +116,7 @@ async def network(tmp_path: Path) -> AsyncIterator[Network]:
 
 
 def build_state_with_secrets(**secrets: RecordedSecret | None) -> AppState:
-    env = tuple(EnvVar(name=name.upper(), secret=name) for name in secrets)
+    env = tuple(EnvVar(name=f"SECRET_{index}", secret=name) for index, name in enumerate(secrets))
     return build_state(env=env).model_copy(update={"secrets": secrets})
 
 
@@ -158,6 +160,21 @@ def test_state_of_another_application_is_refused() -> None:
     state = build_state().model_copy(update={"revision": build_state("bank").revision})
     with pytest.raises(InvalidInput, match="another application"):
         open_record(admin, build_record(origin, state))
+
+
+def test_state_can_build_only_its_own_images() -> None:
+    authority = InMemoryNetwork()
+    origin, admin = authority.add_member("origin"), authority.add_member("admin", admin=True)
+    state = build_state(image=None, build=BuildSpec())
+
+    def open_with(image: str) -> AppState:
+        revision = state.revision.model_copy(update={"images": {"web": image}})
+        return open_record(admin, build_record(origin, state.model_copy(update={"revision": revision})))
+
+    assert open_with("iarnet/shop:0123456789abcdef")
+    for image in ("postgres:16", "iarnet/shop-admin:0123456789abcdef"):
+        with pytest.raises(InvalidInput, match="not its own"):
+            open_with(image)
 
 
 def test_origin_cannot_supersede_its_adopter_until_the_application_is_deleted() -> None:
@@ -223,6 +240,28 @@ async def test_adoption_is_refused_without_changing_anything(network: Network) -
     await admin.store.apps.create("shop", GitSource(url="https://example.com/other"))
     with pytest.raises(AlreadyExists, match="already has an application"):
         await admin.adopt("replacing")
+
+
+async def test_record_cannot_set_or_name_a_secret_that_the_adopter_may_use_later(network: Network) -> None:
+    names = (INTERNAL_CA_SECRET, "apps/shop-admin/db/password", "credentials/github", "tls/example.org/key")
+    for index, (name, secret) in enumerate(product(names, (SECRET, None))):
+        await network.lose_controller(build_state_with_secrets(**{name: secret}), f"lost-{index}")
+        with pytest.raises(Conflict, match="is reserved"):
+            await network.admin.adopt(f"lost-{index}")
+    assert await network.admin.secrets.names() == []
+
+
+async def test_secrets_of_a_yielded_application_are_kept_from_its_namesake(network: Network) -> None:
+    admin, name = network.admin, "apps/shop/db/password"
+    successor = network.members.network.add_member("successor", admin=True)
+    record = sign_record(successor, build_claim(admin.member.credentials, successor, is_deleted=True), None)
+    await admin.table.save(ControlEntry(record=record, role="yielded", is_origin=True))
+    await admin.secrets.put(name, "the admin's own")
+    for origin, secret in {"prying": None, "replacing": SECRET}.items():
+        await network.lose_controller(build_state_with_secrets(**{name: secret}), origin)
+        with pytest.raises(AlreadyExists, match="has a different one"):
+            await admin.adopt(origin)
+    assert await admin.secrets.get(name) == "the admin's own"
 
 
 async def test_owner_refuses_the_claim_of_a_member_that_is_no_admin(network: Network) -> None:
