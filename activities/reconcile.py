@@ -141,6 +141,8 @@ class ReconcileActivities:
         id = next((each.id for each in volumes if (each.app, each.name) == (app, key)), "")
         action: DriftAction = "remove" if id else "forget"
         finding = DriftFinding(kind="volume", name=key, app=app, id=id, action=action, reason="requested by a user")
+        if app in state.foreign_apps:
+            return (finding.model_copy(update={"outcome": "left", "problem": "Another node controls it."}),)
         if not state.stored.is_settled(app):
             return (finding.model_copy(update={"outcome": "left", "problem": _APP_CHANGED_REASON}),)
         return (await self._resolve(state, finding),)

@@ -40,12 +40,17 @@ class VolumeView(Value):
 async def list_volume_views(context: ApiContext, app: str = "", *, measure: bool = True) -> list[VolumeView]:
     """Return the volumes of `app`, or all, sorted by name and provider. Sizes need `measure`."""
     store = context.store
-    active = [s.info.id for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
+    active = [s.info for s in await store.providers.list_states() if s.status == "active" and not s.is_advertised]
+    # These keep this node's owner label, and would seem orphaned while their adopter uses them.
+    adopted = {entry.claim.app for entry in await store.controls.list() if entry.is_origin and entry.claim.is_adopted}
     sizes: dict[tuple[str, str, str], int | None] = {
         (record.app, record.key, record.provider_id): None for record in await store.volumes.list()
     }
-    for found in await asyncio.gather(*(_read_provider(context, id, measure) for id in active)):
-        sizes |= found
+    listings = await asyncio.gather(*(_read_provider(context, info.id, measure) for info in active))
+    for info, found in zip(active, listings, strict=True):
+        sizes |= {
+            volume: size for volume, size in found.items() if info.adopted_origin_id or volume[0] not in adopted
+        }
     views: list[VolumeView] = []
     for name in sorted({name for name, _, _ in sizes if app in ("", name)}):
         states = await _classify_volumes(store, name, [(key, id) for each, key, id in sizes if each == name])

@@ -205,6 +205,7 @@ async def test_never_touches_an_application_that_another_node_has_adopted(harnes
     assert await harness.run() == ()
     await harness.store.controls.remove_app("shop")
     assert await harness.run(remove_volumes=True) == ()
+    assert summarize(await harness.run(delete_volume="shop/db/data")) == [("forget", "db/data", "left")]
     assert await harness.provider.list_managed_objects(OWNER) == before
 
 
