@@ -122,6 +122,9 @@ class HostPortAllocator:
         if publish == "exact" and wanted:
             if await try_claim(wanted):
                 return wanted
+            limits = provider.info.capabilities.host_port_range
+            if limits and not limits[0] <= wanted <= limits[1]:
+                raise _port_range_error(app, key, wanted, provider.info.id, limits)
             raise _port_taken_error(
                 app, key, wanted, (await self._ledger.list_ports(provider.info.id)).get((wanted, transport))
             )
@@ -186,4 +189,14 @@ def _port_taken_error(app: str, key: str, port: int, holder: tuple[str, str] | N
         where=key,
         component=component,
         hint=f"Free the port, or choose another: `iarnet retry {app} --set {component}.publish=auto`.",
+    )
+
+
+def _port_range_error(app: str, key: str, port: int, provider_id: str, limits: tuple[int, int]) -> PortTaken:
+    component = key.split("/")[0]
+    return PortTaken(
+        f"{component} requests port {port}, but {provider_id} lets peers publish only {limits[0]}-{limits[1]}.",
+        where=key,
+        component=component,
+        hint=f"Choose a port in that range, or run `iarnet deploy {app} --no-fetch --set {component}.publish=auto`.",
     )

@@ -59,6 +59,16 @@ async def test_port_still_in_use_is_not_reassigned(store: SqlStore) -> None:
         await allocate(store, component("api", host_port=20_000), untouched={"web"})
 
 
+async def test_port_outside_the_range_of_a_peer_is_not_reported_as_in_use(store: SqlStore) -> None:
+    provider = MemoryProvider()
+    capabilities = provider.info.capabilities.model_copy(update={"host_port_range": (21_000, 21_999)})
+    provider.info = provider.info.model_copy(update={"capabilities": capabilities})
+    provider.hold_port(8080, "tcp")  # an owner reports every port outside its range as not free
+    ports = HostPortAllocator(store.ledger, range(20_000, 20_010))
+    with pytest.raises(PortTaken, match="lets peers publish only 21000-21999"):
+        await ports.allocate("shop", [component("web")], provider, set(), False)
+
+
 async def test_released_port_is_reassigned_only_on_request(store: SqlStore) -> None:
     await allocate(store, component("web", "auto", None))
     assert await allocate(store, component("api", "auto", None)) == {"api": 20_001}, (
