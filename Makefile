@@ -2,10 +2,13 @@
 PYTHON ?= python3
 APP ?=
 ARGS ?=
+IMAGE ?= iarnet:latest
+PREFIX ?= /usr/local
 QUICKSTART = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m workers.process.quickstart
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
+.PHONY: build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -58,6 +61,15 @@ cluster: venv machine ## start three nodes on this machine, and deploy the shop 
 
 cluster-down: venv ## remove what `make cluster` started, with its data
 	@.venv/bin/python -m cluster down
+
+build: ## build the wheel in dist/
+	@$(PYTHON) setup/distribution.py build
+
+docker-build: ## build the container image (IMAGE=iarnet:latest)
+	@docker build --tag "$(IMAGE)" .
+
+install: ## install the program and a systemd unit (PREFIX=/usr/local)
+	@$(PYTHON) setup/distribution.py install "$(PREFIX)"
 
 clean: ## remove the virtual environment and caches from this directory
 	@rm -rf .venv .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist

@@ -18,9 +18,7 @@ x-schema: &schema
   SQL_PASSWORD: ${IARNET_POSTGRES_PASSWORD:-iarnet}
 
 x-iarnet: &iarnet
-  build:
-    context: .
-    dockerfile: deploy/Dockerfile
+  build: .
   image: iarnet:0.1.0
   restart: unless-stopped
 
@@ -137,6 +135,9 @@ services:
       IARNET_NODE_NAME: ${IARNET_NODE_NAME:-first}
       IARNET_TEMPORAL__ADDRESS: 127.0.0.1:7233
       IARNET_DATABASE_URL: postgresql://iarnet:${IARNET_POSTGRES_PASSWORD:-iarnet}@127.0.0.1:5432/iarnet
+      IARNET_DOCKER__HOST_NETWORK: "true"
+      # The image listens on all interfaces by default, which here are the host's.
+      IARNET_INSECURE_LISTEN: "false"
       IARNET_DOCKER__HOST: unix:///var/run/docker.sock
     volumes:
       - keys:/keys

@@ -21,12 +21,12 @@ OVERWRITTEN_PACKAGES = ("googleapis-common-protos", "opentelemetry-proto")
 
 def main() -> None:
     """Create or refresh the environment; return immediately if its inputs are unchanged."""
-    interpreter = _choose_interpreter()
+    interpreter = choose_interpreter()
     stamp, wanted = VENV / ".stamp", _fingerprint(interpreter)
     if (VENV / "bin" / "python").exists() and stamp.exists() and stamp.read_text() == wanted:
         return
     watch = Stopwatch()
-    uv = _find_uv()
+    uv = find_uv()
     python = ("--python", str(VENV / "bin" / "python"))
     locked = ("--compile-bytecode", "--require-hashes")
     reinstall = [word for name in OVERWRITTEN_PACKAGES for word in ("--reinstall-package", name)]
@@ -49,7 +49,7 @@ def _fingerprint(interpreter: str) -> str:
     return digest.hexdigest()
 
 
-def _choose_interpreter() -> str:
+def choose_interpreter() -> str:
     """Choose this Python if it was requested (`make PYTHON=…`) or is an optimized build, else the system's.
 
     A pyenv build needs 1.4 times the CPU time of a distribution's.
@@ -62,7 +62,7 @@ def _choose_interpreter() -> str:
     return sys.executable
 
 
-def _find_uv() -> str:
+def find_uv() -> str:
     """Return the path of uv, installing it into the cache if necessary. It is five times as fast as pip."""
     if found := shutil.which("uv"):
         return found

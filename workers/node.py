@@ -358,6 +358,7 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
             publish_address=settings.docker.publish_address,
             local_id=node_mode.get_local_provider_id(settings),
             gateway=settings.gateway.enabled,
+            host_network=settings.docker.host_network,
             gateway_image=get_gateway_image(settings),
             allowlist=HostAllowlist(settings.builds.allowed_hosts),
             credentials=RegistryCredentials(secrets).find,

@@ -249,6 +249,11 @@ class DockerSettings(Value):
         default="",
         description="engine URL, such as `unix:///var/run/docker.sock`; empty detects it, `none` disables it",
     )
+    host_network: bool = Field(
+        default=True,
+        description="whether the node shares the network of the local engine's host; if not"
+        ", the gateway runs as a container",
+    )
     labels: dict[str, str] = Field(default={}, description="labels of the local engine, for placement constraints")
     network_pool: Annotated[str, AfterValidator(_validate_network_pool)] = Field(
         default="10.210.0.0/16", description="IPv4 range from which each application's subnet is allocated"

@@ -48,9 +48,18 @@ class TlsFiles:
 
 
 class DockerEngineConnection:
-    """A lazily opened SDK connection to an engine. All methods block and are thread-safe."""
+    """A lazily opened SDK connection to an engine. All methods block and are thread-safe.
 
-    def __init__(self, url: str, *, tls: TlsFiles | None = None, tunnel: SshTunnel | None = None) -> None:
+    `host_network` is false if the engine's socket is mounted into a container with a network of its own.
+
+    Attributes:
+        local: This process can connect to the engine's containers, and bind the ports of its host.
+        host: The name at which the engine's published ports are reachable; empty if it is unknown.
+    """
+
+    def __init__(
+        self, url: str, *, tls: TlsFiles | None = None, tunnel: SshTunnel | None = None, host_network: bool = True
+    ) -> None:
         parts = urlsplit(url)
         if not _is_engine_url(parts):
             raise InvalidInput(
@@ -58,8 +67,8 @@ class DockerEngineConnection:
                 hint="Use unix:///path, tcp://host:2376 or ssh://user@host.",
             )
         self.url = url
-        self.local = parts.scheme == "unix"
-        self.host = parts.hostname or "localhost"
+        self.local = parts.scheme == "unix" and host_network
+        self.host = parts.hostname or ("localhost" if host_network else "")
         self.port = parts.port or _TLS_PORT
         self.tunnel = tunnel
         self.tls = tls

@@ -68,7 +68,10 @@ async def open_node_gateways(
     """
     provider_id = get_local_provider_id(settings)
     noop = NoopGateway(store.traffic, provider_id)
-    if not (settings.gateway.enabled or await _retain_disabled_envoy(settings, store)):
+    is_enabled = settings.docker.host_network and (
+        settings.gateway.enabled or await _retain_disabled_envoy(settings, store)
+    )
+    if not is_enabled:
         yield NodeGateways(noop, list_remote, provider_id, store.traffic)
         return
     async with AsyncExitStack() as stack:

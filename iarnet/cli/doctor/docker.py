@@ -93,7 +93,8 @@ def _check_engine(machine: DoctorCheckContext, engine: httpx.Client, address: st
     networks = engine.get("/networks").raise_for_status().json()
     network_check = _check_network_pool(machine, networks)
     yield network_check
-    if network_check.state != "fail" and machine.settings.gateway.enabled and address.startswith("unix:"):
+    is_local = address.startswith("unix:") and machine.settings.docker.host_network
+    if network_check.state != "fail" and machine.settings.gateway.enabled and is_local:
         yield check_firewall(engine, machine.settings.docker.network_pool, networks)
     yield _check_clock(machine, info)
 

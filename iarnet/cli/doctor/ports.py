@@ -41,7 +41,7 @@ def _required_ports(machine: DoctorCheckContext) -> Iterator[_Port]:
         temporal = settings.temporal
         yield _Port("Temporal port", "127.0.0.1", temporal.port, "temporal.port", "warn", temporal_note)
         yield _Port("Temporal UI port", "127.0.0.1", temporal.ui_port, "temporal.ui_port", "warn", temporal_note)
-    if settings.gateway.enabled:
+    if settings.gateway.enabled and settings.docker.host_network:
         host, gateway, gateway_note = (
             settings.docker.publish_address,
             settings.gateway,

@@ -33,6 +33,8 @@ class DockerOptions:
     """Provider ID of the local engine."""
     gateway: bool = False
     """Whether a gateway runs on this machine."""
+    host_network: bool = True
+    """Whether the node shares the network of the local engine's host. If not, that engine counts as remote."""
     gateway_image: GatewayImage | None = None
     """Base image of the gateway containers on remote engines; None disables them."""
     allowlist: HostAllowlist = NO_PRIVATE_HOSTS
@@ -56,7 +58,9 @@ class DockerProviderFactory:
     def create_local(self, info: ProviderInfo, url: str) -> DockerProvider:
         """Create the provider for the engine on this machine, without connecting to it."""
         labeled = info.model_copy(update={"labels": dict(self._options.local_labels)})
-        return self._create(labeled, DockerEngineConnection(url))
+        host_network = self._options.host_network
+        connection = DockerEngineConnection(url, host_network=host_network)
+        return self._create(labeled, connection, None if host_network else self._options.gateway_image)
 
     async def create_registered(
         self, info: ProviderInfo, registration: ProviderRegistration, directory: Path
@@ -74,7 +78,7 @@ class DockerProviderFactory:
                 registration.url,
                 tunnel=SshTunnel(registration.url, await self._write_ssh_files(registration, directory), directory),
             )
-        return DockerEngineConnection(registration.url)
+        return DockerEngineConnection(registration.url, host_network=self._options.host_network)
 
     async def _write_tls_files(self, registration: ProviderRegistration, directory: Path) -> TlsFiles | None:
         if registration.config.get("insecure") == "true":

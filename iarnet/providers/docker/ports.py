@@ -32,7 +32,8 @@ class HostPortChecker:
             return False
         if self._engine.connection.local:
             return _can_bind(self._address, port, protocol)
-        return protocol != "tcp" or not await _accepts_connection(self._engine.connection.host, port)
+        host = self._engine.connection.host
+        return protocol != "tcp" or not host or not await _accepts_connection(host, port)
 
     async def is_free_privately(self, port: int, protocol: str) -> bool:
         """Return whether a gateway can bind the port on an application's private address.

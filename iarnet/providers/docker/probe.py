@@ -76,7 +76,7 @@ class ContainerProber:
             return await probe_port(check, instance.address, port, _ssh_dialer(connection.tunnel, refusal_timeout_s))
         published = next((p.host_port for p in instance.ports if p.port == port and p.host_port), None)
         # The engine binds no port for a container without a network, so another process could answer.
-        if published and instance.address:
+        if published and instance.address and connection.host:
             return await self._probe_directly(check, connection.host, published)
         if self._gateway_container and instance.address:
             with suppress(NotFound, Conflict):

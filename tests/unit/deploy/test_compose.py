@@ -5,7 +5,6 @@ import re
 import subprocess
 from importlib.metadata import version
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
@@ -96,8 +95,7 @@ def test_only_the_named_worker_claims_providers(tmp_path: Path) -> None:
 def test_mounted_and_built_paths_exist() -> None:
     for service in SERVICES.values():
         sources = [volume.split(":")[0] for volume in service.get("volumes", ()) if volume.startswith(".")]
-        build: dict[str, Any] = service.get("build", {"context": ".", "dockerfile": "deploy/Dockerfile"})
-        assert all((ROOT / source).exists() for source in (*sources, build["dockerfile"]))
+        assert all((ROOT / source).exists() for source in (*sources, f"{service.get('build', '.')}/Dockerfile"))
 
 
 def test_only_the_loopback_is_published() -> None:
@@ -108,7 +106,7 @@ def test_only_the_loopback_is_published() -> None:
 
 
 def test_image_copies_every_package() -> None:
-    copied = re.findall(r"^COPY (\w+) \1$", (ROOT / "deploy" / "Dockerfile").read_text(), re.MULTILINE)
+    copied = re.findall(r"^COPY (\w+) \1$", (ROOT / "Dockerfile").read_text(), re.MULTILINE)
     packages = re.search(r"^packages = \[(.*)\]$", (ROOT / "pyproject.toml").read_text(), re.MULTILINE)
     assert packages
     assert copied == re.findall(r'"(\w+)"', packages[1])

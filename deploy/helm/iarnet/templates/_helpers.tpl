@@ -1,0 +1,47 @@
+{{- define "iarnet.name" -}}
+{{- /* A pod's name is its node's name, which has at most 40 characters. */ -}}
+{{- ternary .Release.Name (printf "%s-iarnet" .Release.Name) (contains "iarnet" .Release.Name) | trunc 36 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "iarnet.selector" -}}
+app.kubernetes.io/name: iarnet
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end -}}
+
+{{- define "iarnet.labels" -}}
+{{ include "iarnet.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end -}}
+
+{{- define "iarnet.validate" -}}
+{{- $external := .Values.external -}}
+{{- if ne (empty $external.temporalAddress) (empty $external.existingSecret) -}}
+{{- fail "Set both external.temporalAddress and external.existingSecret, or neither." -}}
+{{- end -}}
+{{- if and (gt (int .Values.replicaCount) 1) (not $external.temporalAddress) -}}
+{{- fail "Several replicas need a shared Temporal and PostgreSQL. Set external.temporalAddress and external.existingSecret, or set replicaCount to 1." -}}
+{{- end -}}
+{{- if and .Values.ingress.enabled (not .Values.ingress.hosts) -}}
+{{- fail "An Ingress needs a host. Set ingress.hosts, or set ingress.enabled to false." -}}
+{{- end -}}
+{{- range $key := list "mode" "resource_limits" "listen_addr" "peer_listen_addr" "data_dir" "node_name" -}}
+{{- if hasKey $.Values.config.settings $key -}}
+{{- fail (printf "The chart sets %s itself. Remove config.settings.%s." $key $key) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "iarnet.config" -}}
+{{- $name := include "iarnet.name" . -}}
+{{- $qualified := printf "%s.%s" $name .Release.Namespace -}}
+{{- $config := deepCopy .Values.config.settings -}}
+{{- $hosts := concat (list $name $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified)) (default list $config.allowed_hosts) -}}
+{{- if .Values.ingress.enabled -}}
+{{- range .Values.ingress.hosts }}{{ $hosts = append $hosts .host }}{{ end -}}
+{{- end -}}
+{{- $_ := set $config "allowed_hosts" $hosts -}}
+{{- $_ := set $config "mode" .Values.config.mode -}}
+{{- $_ := set $config "resource_limits" .Values.config.resourceLimits -}}
+{{- toYaml $config -}}
+{{- end -}}

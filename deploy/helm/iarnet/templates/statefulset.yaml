@@ -1,0 +1,115 @@
+{{- $name := include "iarnet.name" . -}}
+{{- $external := .Values.external -}}
+{{- $image := printf "%s:%s" .Values.image.repository .Values.image.tag -}}
+# A StatefulSet, because a node's name must be permanent, and two processes must never open one data directory.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "iarnet.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  serviceName: {{ $name }}
+  selector:
+    matchLabels: {{- include "iarnet.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "iarnet.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ include "iarnet.config" . | sha256sum }}
+    spec:
+      serviceAccountName: {{ $name }}
+      enableServiceLinks: false
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ toJson .Values.affinity }}
+      # The node refuses a key file that its group can read, so the volume's permissions are set only once.
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      {{- if $external.existingSecret }}
+      # The files of a Secret volume are readable by the group, so the node gets private copies.
+      initContainers:
+        - name: copy-keys
+          image: {{ $image | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [install, --mode=600, /secret/secrets.key, /secret/token, /keys]
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: secret, mountPath: /secret, readOnly: true}
+            - {name: keys, mountPath: /keys}
+      {{- end }}
+      containers:
+        - name: iarnet
+          image: {{ $image | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          env:
+            - {name: IARNET_DATA_DIR, value: /var/lib/iarnet/data}
+            - {name: IARNET_RESPAWN, value: "false"}
+            - name: IARNET_NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- if $external.existingSecret }}
+            - {name: IARNET_TEMPORAL__ADDRESS, value: {{ $external.temporalAddress | quote }}}
+            - {name: IARNET_SECRETS__KEY_FILE, value: /keys/secrets.key}
+            - {name: IARNET_TOKEN_FILE, value: /keys/token}
+            - name: IARNET_DATABASE_URL
+              valueFrom: {secretKeyRef: {name: {{ $external.existingSecret | quote }}, key: database-url}}
+            {{- end }}
+          ports:
+            - {name: http, containerPort: 8083}
+            - {name: grpc, containerPort: 50051}
+          startupProbe:
+            tcpSocket: {port: http}
+            periodSeconds: 1
+            failureThreshold: 300
+          readinessProbe:
+            httpGet:
+              path: /api/health
+              port: http
+              httpHeaders: [{name: Host, value: localhost}]
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # Not /api/health: a restart does not help while Temporal or the database is down.
+          livenessProbe:
+            tcpSocket: {port: http}
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /config.yaml, subPath: config.yaml, readOnly: true}
+            - {name: data, mountPath: /var/lib/iarnet}
+            - {name: tmp, mountPath: /tmp}
+            {{- if $external.existingSecret }}
+            - {name: keys, mountPath: /keys, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
+        - {name: tmp, emptyDir: {}}
+        {{- if $external.existingSecret }}
+        - {name: data, emptyDir: {}}
+        - {name: keys, emptyDir: {medium: Memory}}
+        - {name: secret, secret: {secretName: {{ $external.existingSecret | quote }}}}
+        {{- end }}
+  {{- if not $external.existingSecret }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.persistence.size | quote }}}
+  {{- end }}

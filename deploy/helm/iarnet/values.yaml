@@ -1,0 +1,55 @@
+# See docs/how-to/install-on-kubernetes.md.
+
+# More than one replica requires external.temporalAddress and external.existingSecret.
+replicaCount: 1
+
+image:
+  repository: iarnet
+  tag: latest
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+service:
+  type: ClusterIP
+  port: 8083
+  grpcPort: 50051
+
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  hosts: []
+  # - host: iarnet.example.com
+  #   paths: [{path: /, pathType: Prefix}]
+  tls: []
+
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+  limits: {memory: 2Gi}
+
+config:
+  mode: k8s
+  # What all applications together may reserve, as cpu, memory and gpu.
+  resourceLimits: {}
+  # Other keys of config.yaml (docs/configuration.md), such as builds.registry or kubernetes.storage_class.
+  settings: {}
+
+# The volume of a single node. It is kept when the release is uninstalled.
+persistence:
+  size: 10Gi
+  storageClass: ""
+
+# Servers that replace the volume.
+external:
+  # HOST:PORT of a Temporal frontend.
+  temporalAddress: ""
+  # A Secret with the keys database-url (postgresql://...), secrets.key and token.
+  existingSecret: ""
+
+rbac:
+  # Also grant read access to nodes and to all pods, from which placement computes the free capacity.
+  clusterCapacity: true
+
+nodeSelector: {}
+tolerations: []
+affinity: {}

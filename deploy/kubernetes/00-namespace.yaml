@@ -1,0 +1,5 @@
+# One IARNet node: `kubectl apply -f deploy/kubernetes/`. See docs/how-to/install-on-kubernetes.md.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: iarnet-system
