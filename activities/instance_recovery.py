@@ -84,6 +84,9 @@ class RecoveryActivities:
         instance = await self._providers.get(target.provider_id).inspect(target.instance)
         if instance and instance.state == "running" and not self._healing_locks.get(target.instance).locked():
             return
+        if instance and instance.is_restarting and (spec := await self._get_spec(target)):
+            await self._providers.get(target.provider_id).wait_ready(spec, "healthy", instance)
+            return
         result = await self.restart_instance(target)
         if result.outcome in ("failed", "gone"):
             raise InstanceFailed(
@@ -100,6 +103,8 @@ class RecoveryActivities:
                 return RestartResult(outcome="ignored")
             provider = self._providers.get(target.provider_id)
             before = await provider.inspect(target.instance)
+            if before and before.is_restarting:
+                return RestartResult(outcome="ignored")  # a restart would reset the platform's backoff
             if before and await _is_healthy(target, before, provider, spec):
                 await self._admit(before)  # an earlier attempt may have restarted it and then crashed
                 return RestartResult(outcome="ignored")

@@ -82,17 +82,14 @@ class WatchActivities:
 
     @activity.defn
     async def mark_degraded(self, target: RestartInput) -> None:
-        """Emit a crash-loop event, and mark the application as degraded unless a change is running."""
+        """Record a lasting failure, and mark the application as degraded unless a change is running."""
         app = await self._store.apps.get(target.app)
         if app.status not in CHANGING_STATUSES:
             await self._store.apps.set_status(target.app, "degraded")
-        await self._add_event(
-            target.app,
-            target.component,
-            target.instance,
-            "instance.crash-loop",
-            f"{target.component} is in a crash loop; restarting with backoff",
-        )
+        kind, problem = "instance.crash-loop", "is in a crash loop; restarting with backoff"
+        if target.reason == "unavailable":
+            kind, problem = "instance.unavailable", f"is unavailable: {target.detail or 'it does not become ready'}"
+        await self._add_event(target.app, target.component, target.instance, kind, f"{target.component} {problem}")
 
     @activity.defn
     async def mark_recovered(self, name: str) -> None:

@@ -2,6 +2,7 @@
 
 It restarts instances in place (same name, provider and spec), so healing does not need the application's lock and
 does not wait for a deployment. It leaves alone only the instances that a change is starting or removing.
+Instances that a self-healing provider restarts are only reported here, if they keep failing.
 """
 
 import asyncio
@@ -32,6 +33,7 @@ _CHANGE_RETRY_DELAY_S = 10.0
 _FIRST_MIGRATION_RETRY_S, _MAX_MIGRATION_RETRY_S = 30.0, 900.0
 _MAX_MIGRATION_RETRIES = 100  # about a day
 _FAILURE_EVENTS = ("died", "oom", "unhealthy", "removed")
+_PLATFORM_REPORTS = ("crash-loop", "unavailable", "recovered")
 # Task names. They contain a dot, so they cannot collide with restart tasks, which are named after instances.
 _START_CHANGE_TASK = "start.change"
 _RETRY_DELAY_TASK = "pause.change"
@@ -80,7 +82,7 @@ class HealthWatch:
     @workflow.signal
     def provider_events(self, batch: ProviderEventBatch) -> None:
         """Receive instance events, or notice that a provider became unreachable or active again."""
-        self._pending |= {e.instance.name: e for e in batch.events if e.kind in _FAILURE_EVENTS}
+        self._pending |= {e.instance.name: e for e in batch.events if e.kind in _FAILURE_EVENTS + _PLATFORM_REPORTS}
         if batch.status:
             self._failed_migrations, self._retries_migration = 0, False
         if batch.status == "unreachable":
@@ -162,7 +164,8 @@ class HealthWatch:
             return
         for event in self._actionable_events():
             del self._pending[event.instance.name]
-            self._start_task(event.instance.name, partial(self._heal_instance, event))
+            handle = self._handle_platform_report if event.kind in _PLATFORM_REPORTS else self._heal_instance
+            self._start_task(event.instance.name, partial(handle, event))
         if self._can_start_change():
             self._start_task(_START_CHANGE_TASK, self._start_change)
         if self._holds and _HOLD_CHECK_TASK not in self._tasks:
@@ -191,6 +194,17 @@ class HealthWatch:
         for task in list(self._tasks.values()):
             task.cancel()
         await workflow.wait_condition(lambda: not self._tasks and workflow.all_handlers_finished())
+
+    async def _handle_platform_report(self, event: ProviderEvent) -> None:
+        """Update the application's status for an instance that its platform restarts."""
+        name, target = event.instance.name, _restart_input(self._app, event)
+        if event.kind == "unavailable":
+            target = target.model_copy(update={"reason": "unavailable", "detail": event.instance.message})
+        if event.kind == "recovered":
+            if self._budgets.is_crash_looping(name):
+                await self._handle_healthy(name)
+        elif not self._holds:  # the end of a change resets the status, and the monitor then reports again
+            await self._report_crash_loop(target)
 
     async def _heal_instance(self, event: ProviderEvent) -> None:
         """Restart the instance until it is healthy again."""

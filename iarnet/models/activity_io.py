@@ -125,17 +125,21 @@ class FollowProviderInput(Value):
     cursor: int = 0
 
 
-RestartReason = Literal["died", "unhealthy"]
+RestartReason = Literal["died", "unhealthy", "unavailable"]
 
 
 class RestartInput(Value):
-    """Input for restarting an instance in place: it exited or is unhealthy."""
+    """Input for restarting an instance in place: it exited or is unhealthy.
+
+    An `unavailable` instance is only reported: its platform cannot start it, and `detail` says why.
+    """
 
     app: AppName
     component: str
     instance: str
     provider_id: str
     reason: RestartReason
+    detail: str = ""
 
 
 class VerifyInstancesInput(Value):

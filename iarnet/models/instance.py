@@ -90,6 +90,7 @@ class Instance(Value):
     `undeclared_ports` are missing from its spec, but its image exposes them or it was seen listening on them.
     `bridge` is the host's interface in the network of `address`, if the provider has one.
     `volumes` holds the keys of the volumes that it mounts, including image volumes (see `iarnet.models.volume`).
+    `is_restarting` means that it does not run now, but that its platform will start it without being asked.
     `notes` are for the user, and only the result of deploying the instance has any.
     """
 
@@ -111,6 +112,7 @@ class Instance(Value):
     volumes: tuple[str, ...] = ()
     exit_code: int | None = None
     oom_killed: bool = False
+    is_restarting: bool = False
     started_at: Timestamp | None = None
     finished_at: Timestamp | None = None
     message: str = ""

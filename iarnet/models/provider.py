@@ -13,7 +13,10 @@ ProviderType = Literal["docker", "kubernetes", "process", "vm", "peer", "memory"
 ProviderOrigin = Literal["internal", "external", "discovered"]
 ProviderStatus = Literal["active", "unreachable", "draining"]
 NetworkingKind = Literal["gateway", "direct", "native"]
-ProviderEventKind = Literal["started", "died", "removed", "oom", "unhealthy", "healthy"]
+ProviderEventKind = Literal[
+    "started", "died", "removed", "oom", "unhealthy", "healthy", "crash-loop", "unavailable", "recovered"
+]
+"""The last three come from the monitor of a self-healing provider, not from the provider itself."""
 
 _Port = Annotated[int, Field(ge=1, le=65535)]
 
@@ -33,6 +36,7 @@ class ProviderCapabilities(Value):
         gateway: A gateway serves its instances. Requires `app_networks` and `publish_ports`.
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
+        self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
         lowest_port: The lowest port that the gateway may bind.
     """
@@ -51,6 +55,7 @@ class ProviderCapabilities(Value):
     gateway: bool = False
     native_services: bool = False
     tunnels: bool = False
+    self_healing: bool = False
     host_port_range: tuple[_Port, _Port] | None = None
     lowest_port: int = 1
     fencing: Literal["strong", "node", "none"] = "node"

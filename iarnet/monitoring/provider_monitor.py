@@ -18,6 +18,7 @@ from iarnet.models.instance import Instance
 from iarnet.models.provider import ProviderEvent, ProviderEventKind, ProviderHealth, ProviderState, ProviderStatus
 from iarnet.models.resources import Capacity, ProviderLimits, Resources
 from iarnet.monitoring.liveness import LivenessProber
+from iarnet.monitoring.platform_restarts import PlatformRestartReporter
 from iarnet.placement.capacity import limit_capacity
 from iarnet.providers.base import Provider
 from iarnet.store.base import Clock, Store
@@ -66,6 +67,8 @@ class ProviderMonitor:
         self._is_adopted = is_adopted
         self._gateway = gateway
         self._prober = LivenessProber(provider, store, gateway, clock)
+        self._restarts = PlatformRestartReporter(provider, store, gateway, clock)
+        self._is_self_healing = provider.info.capabilities.self_healing
         # Cursors keep increasing across process restarts, so that a workflow can tell new batches from old ones.
         self._cursor = time.time_ns() // 1_000_000
         self._batches: deque[ProviderEventBatch] = deque(maxlen=_MAX_BUFFERED_BATCHES)
@@ -185,7 +188,10 @@ class ProviderMonitor:
             if self._status != "active":
                 self._status = "active"
                 await self._publish(status="active")
-            group.create_task(self._prober.run(self._on_unhealthy))
+            if self._is_self_healing:
+                group.create_task(self._restarts.run(self._publish))
+            else:
+                group.create_task(self._prober.run(self._on_unhealthy))
             group.create_task(self._run_measure_loop())
 
     async def _consume_events(self) -> None:
@@ -196,7 +202,7 @@ class ProviderMonitor:
                 continue
             if event.instance.name in self._buffered_events:
                 self._buffered_events[event.instance.name].append(event)
-                self._prober.update_instance(event.instance)
+                self._update_prober(event.instance)
             else:
                 await self._dispatch(event)
 
@@ -207,11 +213,16 @@ class ProviderMonitor:
 
     async def _dispatch(self, event: ProviderEvent) -> None:
         """Redirect traffic first, then notify the watches. Neither waits for the store."""
-        await self._suspend_traffic(event)
-        if event.kind != "started":
+        if event.kind != "started" and self._is_left_to_platform(event.instance):
+            self._restarts.add_failure(event.instance)
+        elif event.kind != "started":
+            await self._suspend_traffic(event)
             await self._publish(event)
         if event.kind in ("died", "oom", "removed", "started"):
             self._unrecorded.put_nowait(event)
+
+    def _is_left_to_platform(self, instance: Instance) -> bool:
+        return self._is_self_healing and instance.is_restarting
 
     async def _run_record_loop(self) -> None:
         while True:
@@ -220,14 +231,25 @@ class ProviderMonitor:
             if event.kind == "died":
                 instance = await self.provider.inspect(instance.name) or instance
             await self._record(instance)
+            self._update_prober(instance)
+
+    def _update_prober(self, instance: Instance) -> None:
+        if not self._is_self_healing:
             self._prober.update_instance(instance)
 
     async def _catch_up(self) -> None:
         """Report instances that should be running but exited unobserved or could not be restarted."""
         actual = {i.name: i for i in await self.provider.list_instances(self._owner)}
-        for row in await self._store.instances.list(provider_id=self.provider.info.id):
+        rows = await self._store.instances.list(provider_id=self.provider.info.id)
+        if self._is_self_healing:
+            await self._restarts.catch_up(rows, actual)
+        for row in rows:
             current = actual.get(row.name)
-            if row.state in _STARTED_STATES and (current is None or current.state != "running"):
+            if current and self._is_left_to_platform(current):
+                continue
+            if (row.state in _STARTED_STATES or row.is_restarting) and (
+                current is None or current.state != "running"
+            ):
                 gone = row.model_copy(update={"state": "lost"})
                 await self._record(current or gone)
                 kind = "died" if current else "removed"

@@ -363,3 +363,17 @@ async def test_ends_during_restart(client: Client) -> None:
         await handle.signal("provider_events", died("web", "api"))
         await until(lambda: len(fakes.restarted) == 2)
     assert fakes.degraded == []
+
+
+async def test_reports_but_never_restarts_what_the_platform_restarts(client: Client) -> None:
+    def report(kind: str) -> ProviderEventBatch:
+        batch = died("web")
+        return batch.model_copy(update={"events": (batch.events[0].model_copy(update={"kind": kind}),)})
+
+    fakes = FakeWatchActivities(restart_succeeds)
+    async with run_watch(client, fakes) as handle:
+        await handle.signal("provider_events", report("crash-loop"))
+        await until(lambda: fakes.degraded == ["shop-web"])
+        await handle.signal("provider_events", report("recovered"))
+        await until(lambda: fakes.recovered_apps == ["shop"])
+    assert (fakes.restarted, fakes.changes) == ([], [])

@@ -138,11 +138,15 @@ class Workload:
     @cached_property
     def instance(self) -> Instance:
         """The instance with its current state."""
-        return self.identity.model_copy(update=self._read_state())
+        return self._describe(self._read_state())
 
     def describe_exit(self, terminated: Object) -> Instance:
         """Return the instance as of a container's `terminated` state."""
-        return self.identity.model_copy(update=_read_exit(terminated))
+        return self._describe(_read_exit(terminated))
+
+    def _describe(self, state: Object) -> Instance:
+        is_restarting = self.is_started and not self.is_job and state.get("state") != "running"
+        return self.identity.model_copy(update=state | {"is_restarting": is_restarting})
 
     def _read_state(self) -> Object:
         if self.pod is None:

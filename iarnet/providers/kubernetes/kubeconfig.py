@@ -7,6 +7,7 @@ See https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/.
 
 import base64
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -138,7 +139,7 @@ def _find_entry(document: dict[Any, Any], kind: str, name: object) -> dict[str, 
     }
 
 
-def _require_allowed(fields: dict[str, Any], allowed: dict[str, type]) -> None:
+def _require_allowed(fields: dict[str, Any], allowed: Mapping[str, type]) -> None:
     for key, value in fields.items():
         if key in _PLUGIN_FIELDS:
             raise _invalid(

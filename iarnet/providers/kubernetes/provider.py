@@ -49,7 +49,7 @@ from iarnet.providers.readiness import build_disappeared_error
 from iarnet.runtime import fault_injection
 
 CAPABILITIES = ProviderCapabilities(
-    app_networks=False, port_inspection=False, container_options=POD_CONTAINER_OPTIONS
+    app_networks=False, port_inspection=False, self_healing=True, container_options=POD_CONTAINER_OPTIONS
 )
 """What every cluster supports. The rest depends on its options and its nodes."""
 

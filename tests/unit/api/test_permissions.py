@@ -104,6 +104,16 @@ async def test_denial_names_the_resource_and_spares_other_actions(shop: ApiConte
     assert (await guest.get("/api/v1/apps/shop", headers=without("app.operate"))).status_code == 200
 
 
+async def test_registering_the_service_account_needs_its_own_permission(guest: httpx.AsyncClient) -> None:
+    config, headers = {"in_cluster": "true"}, without("node.impersonate")
+    for path, body in (
+        ("/api/v1/providers", {"id": "own", "name": "own", "type": "kubernetes"}),
+        ("/resource/providers", {"name": "own", "type": "k8s", "host": "", "port": 0}),
+    ):
+        assert (await guest.post(path, json=body | {"config": config}, headers=headers)).status_code == 403
+        assert (await guest.post(path, json=body, headers=headers)).status_code == 400
+
+
 async def test_deleting_data_needs_the_volume_permission(guest: httpx.AsyncClient) -> None:
     headers = without("volume.delete")
     assert (await guest.delete("/api/v1/apps/shop?keep_data=false", headers=headers)).status_code == 403
