@@ -13,19 +13,8 @@ from iarnet.models.traffic import Route, ServedPort
 from iarnet.planning.desired_state import port_ledger_key, published_ports
 
 
-def reject_proxy_features(
-    app: str, provider_id: str, components: Iterable[Component], routes: Sequence[Route]
-) -> None:
-    """Raise `ProviderRefused` for circuit breakers, outlier detection and routes, which need a proxy."""
-    for component in components:
-        for field, feature in (("limits", "circuit breakers"), ("ejection", "outlier detection")):
-            if getattr(component, field):
-                raise ProviderRefused(
-                    f"{component.name} uses {feature}, which the Services of {provider_id} do not support.",
-                    where=f"{component.name}.{field}",
-                    component=component.name,
-                    hint=f"Remove the settings under {component.name}.{field}, or deploy to a Docker provider.",
-                )
+def reject_routes(app: str, provider_id: str, routes: Sequence[Route]) -> None:
+    """Raise `ProviderRefused` if the application has routes, which need a proxy."""
     for route in routes:
         raise ProviderRefused(
             f"{app} has the route {route.id}, and the Services of {provider_id} do not support routes.",

@@ -49,7 +49,11 @@ def site(
     with kubernetes_cluster.scope() as kube:
         namespace, image = kube.create_namespace(), kube.push_image(IMAGE)
         settings = {"IARNET_KUBERNETES__KUBECONFIG": str(kube.kubeconfig), "IARNET_KUBERNETES__NAMESPACE": namespace}
-        settings |= {"IARNET_BUILDS__ALLOWED_HOSTS": kube.registry, "IARNET_DOCKER__HOST": "", "IARNET_MODE": "k8s"}
+        settings |= {
+            "IARNET_BUILDS__ALLOWED_HOSTS": kube.registry,
+            "IARNET_DOCKER__HOST": "none",
+            "IARNET_MODE": "k8s",
+        }
         with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as node:
             yield Site(node, kube, namespace, image)
 

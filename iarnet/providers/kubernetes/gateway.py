@@ -69,6 +69,7 @@ class KubernetesGateway:
         self._leaving: dict[str, set[str]] = {}
         self._errors: dict[str, dict[str, str]] = {}
         self._domain_errors: dict[str, dict[str, str]] = {}
+        self._can_read_nodes = True
         self._version: int | None = None
         self._is_used = asyncio.Event()
 
@@ -79,6 +80,7 @@ class KubernetesGateway:
         """
         if provider_id != self._provider_id:
             return
+        self._can_read_nodes = True
         async with self._locks[app]:
             before = await self._list_services(app)
             endpoints = await self._store.traffic.list_endpoints(app, provider_id)
@@ -260,7 +262,10 @@ class KubernetesGateway:
         domains = await self._list_domains(app, services)
         refusals = {d.host: refusal for d in domains if (refusal := self._check_domain(d))}
         routed = {d: s for d, s in domains.items() if d.host not in refusals}
-        ingresses = {d.host: await self._build_domain(builder, d, service) for d, service in routed.items()}
+        ingresses: dict[str, list[Object]] = {}
+        for domain, service in routed.items():
+            with self._collect_refusal(domain.host, refusals):
+                ingresses[domain.host] = await self._build_domain(builder, domain, service)
 
         manifests = builder.build_services(services, backends)
         manifests += builder.build_headless_services(staying, {each["metadata"]["name"] for each in manifests})
@@ -274,11 +279,8 @@ class KubernetesGateway:
         )
         await objects.apply(manifests)
         for host, pair in ingresses.items():
-            try:
-                with self._translate_errors():
-                    await objects.apply(pair)
-            except GatewayRefused as error:
-                refusals[host] = error
+            with self._collect_refusal(host, refusals):
+                await objects.apply(pair)
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
         self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
         return refusals
@@ -354,7 +356,10 @@ class KubernetesGateway:
     async def _find_public_host(self, public: Object, known: str) -> str:
         if public["spec"]["type"] == "LoadBalancer":
             return get_load_balancer_host(public) or known
-        return await find_node_address(self._cluster)
+        # Asking again after a denial would cost a request whenever the app is checked.
+        address = await find_node_address(self._cluster) if self._can_read_nodes else ""
+        self._can_read_nodes = bool(address)
+        return address
 
     async def _list_services(self, app: str) -> list[Service]:
         return await self._store.traffic.list_services(app, self._provider_id)
@@ -372,6 +377,15 @@ class KubernetesGateway:
 
     def _create_builder(self, app: str) -> TrafficManifests:
         return TrafficManifests(app, self._provider_id, self._cluster.names, self._cluster.options)
+
+    @contextmanager
+    def _collect_refusal(self, host: str, refusals: dict[str, GatewayRefused]) -> Iterator[None]:
+        """Keep the failure of one domain from failing its app."""
+        try:
+            with self._translate_errors():
+                yield
+        except GatewayRefused as error:
+            refusals[host] = error
 
     @contextmanager
     def _translate_errors(self) -> Iterator[None]:

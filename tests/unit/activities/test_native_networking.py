@@ -11,6 +11,7 @@ from iarnet.errors import ProviderRefused
 from iarnet.models.component import CircuitBreakerLimits, Component, EnvVar, OutlierDetection, Port
 from iarnet.models.edge import Edge
 from iarnet.models.traffic import PENDING_PUBLIC_HOST, Route, RouteBackend
+from iarnet.planning.resource_demands import placement_demand
 from iarnet.providers.memory.provider import MemoryProvider
 from tests.stores import new_store
 from tests.unit.activities.test_network_plan import API, DB, WEB, WORKER, World, list_deployed, list_predecessors
@@ -105,13 +106,16 @@ async def test_a_port_for_one_host_address_stays_private(world: NativeWorld) -> 
     [
         (publish(WEB, publish="exact", host_port=80), "node ports range from 30000 to 32767"),
         (publish(WEB, publish="exact", host_port=30001, host_ip="127.0.0.1"), "limit a port to the address"),
-        (WEB.model_copy(update={"limits": CircuitBreakerLimits(requests=1)}), "circuit breakers"),
-        (WEB.model_copy(update={"ejection": OutlierDetection()}), "outlier detection"),
     ],
 )
-async def test_what_services_cannot_do_is_refused(world: NativeWorld, component: Component, reason: str) -> None:
+async def test_an_impossible_exact_port_is_refused(world: NativeWorld, component: Component, reason: str) -> None:
     with pytest.raises(ProviderRefused, match=reason):
         await world.deploy((component, "p"))
+
+
+@pytest.mark.parametrize("settings", [{"limits": CircuitBreakerLimits(requests=1)}, {"ejection": OutlierDetection()}])
+def test_placement_rejects_a_cluster_for_the_settings_of_a_proxy(settings: dict[str, Any]) -> None:
+    assert f"sets {next(iter(settings))}" in placement_demand(WEB.model_copy(update=settings)).pod_refusal
 
 
 async def test_an_application_with_a_route_is_refused(world: NativeWorld) -> None:
