@@ -295,7 +295,7 @@ class GatewaySettings(Value):
         default=True, description="route traffic through Envoy if the engine's networks are reachable from this host"
     )
     remote: bool = Field(
-        default=True, description="also run Envoy on remote engines, in a container with host networking"
+        default=True, description="also run Envoy on remote engines, with host networking, and in clusters"
     )
     image: str = Field(
         default="", description="remote gateway image with `envoy` and Perl; empty uses Debian and the local binary"

@@ -21,6 +21,9 @@ from iarnet.store.base import Store
 _REFRESH_TIMEOUT_S = 5.0
 """How long one gateway can delay a change on another. It then catches up in the background."""
 
+_POD_REFRESH_TIMEOUT_S = 30.0
+"""The same for a gateway pod, whose configuration passes through the API server and a kubelet."""
+
 _HEALTH_TIMEOUT_S = 15.0
 _VACATED_HEALTH_TIMEOUT_S = 3.0
 _POLL_INTERVAL_S = 0.5
@@ -66,7 +69,8 @@ class GatewayMesh:
             return
         await self._refresh(app, (_list_reachable(before) | _list_reachable(after)) - {provider_id}, strict=strict)
         if gateway := self.list_gateways().get(provider_id):
-            await gateway.refresh(app)
+            has_pod = _has_gateway_pods((await self._list_states()).get(provider_id))
+            await (gateway.refresh(app, _POD_REFRESH_TIMEOUT_S) if has_pod else gateway.refresh(app))
 
     async def prepare_refresh(self, app: str) -> set[str]:
         """Update an app's participants after its domains have changed, and return the lost ones."""
@@ -175,7 +179,7 @@ class GatewayMesh:
         apps = {service.app for service in await traffic.list_services(provider_id=provider_id)}
         for app in apps | {app for app, mesh in meshes.items() if mesh.tunnels.find(provider_id)}:
             if provider_id in await self._select_providers(app, states):
-                if description is None or states[provider_id].info.type == "kubernetes":  # a gateway pod per app
+                if description is None or _has_gateway_pods(states.get(provider_id)):
                     description = await gateway.describe_tunnel(app)
                 await self._update(app, {provider_id: description})
 
@@ -188,12 +192,10 @@ class GatewayMesh:
         """Return the providers whose gateways take part in an app, or none if it needs no tunnels."""
         serving = {service.provider_id for service in await self._store.traffic.list_services(app)}
         found = {id for id in serving if id in states and states[id].info.capabilities.tunnels}
-        # A peer never gets the key of a domain, so this node's gateway serves it.
-        if (
-            self._serves_domains
-            and any(states[id].info.node_id for id in found)
-            and await self._store.domains.list(app)
-        ):
+        # A peer never gets the key of a domain, and an Ingress serves only an app that is all in its cluster.
+        has_cluster = len(found) > 1 and any(_has_gateway_pods(states[id]) for id in found)
+        has_peer = any(states[id].info.node_id for id in found)
+        if self._serves_domains and (has_peer or has_cluster) and await self._store.domains.list(app):
             found.add(self._local_id)
         return found if len(found) > 1 else set()
 
@@ -260,9 +262,10 @@ class GatewayMesh:
         """Refresh an app on gateways concurrently, and return those that confirmed. `strict` raises a rejection."""
 
         async def refresh(id: str, gateway: Gateway) -> bool:
+            within_s = _POD_REFRESH_TIMEOUT_S if _has_gateway_pods(states.get(id)) else _REFRESH_TIMEOUT_S
             try:
-                async with asyncio.timeout(_REFRESH_TIMEOUT_S):
-                    await gateway.refresh(app, _REFRESH_TIMEOUT_S)
+                async with asyncio.timeout(within_s):
+                    await gateway.refresh(app, within_s)
             except (IarnetError, TimeoutError) as error:
                 self._outdated.add(id)
                 if strict and isinstance(error, GatewayRefused):
@@ -272,6 +275,7 @@ class GatewayMesh:
             return True
 
         gateways = {id: gateway for id, gateway in self.list_gateways().items() if id in provider_ids}
+        states = await self._list_states() if gateways else {}
         confirmed = await asyncio.gather(*(refresh(id, gateway) for id, gateway in gateways.items()))
         return {id: gateway for (id, gateway), ok in zip(gateways.items(), confirmed, strict=True) if ok}
 
@@ -328,6 +332,11 @@ class GatewayMesh:
 
 def _list_reachable(mesh: AppMesh | None) -> set[str]:
     return {each.provider_id for each in mesh.tunnels.participants} - {*mesh.lost} if mesh else set()
+
+
+def _has_gateway_pods(state: ProviderState | None) -> bool:
+    """Return whether a provider has a gateway pod per app instead of one gateway for all (decision 0122)."""
+    return state is not None and state.info.capabilities.native_services
 
 
 def _is_vacated(plan: Plan, provider_id: str) -> bool:

@@ -1,25 +1,111 @@
 """Wiring of a Kubernetes provider's gateway. A node imports this module only once it uses a cluster."""
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
 
+from iarnet.config.settings import Settings
+from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.base import Gateway
-from iarnet.providers.base import Provider
+from iarnet.gateway.cluster import ClusterGateway
+from iarnet.gateway.envoy.process.local import find_envoy_binary
+from iarnet.gateway.mesh import GatewayMesh
+from iarnet.models.gateway_pod import select_forwarded_ports
+from iarnet.providers.base import ImageSource, Provider
+from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, name_gateway_image
+from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.kubernetes.gateway import KubernetesGateway
+from iarnet.providers.kubernetes.gateway_pods import ClusterGatewayPods
+from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.provider import KubernetesProvider
+from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
+from workers.wiring.kubernetes import detect_envoy_architecture
+
+if TYPE_CHECKING:
+    from iarnet.gateway.tunnels.pods import PodTunnels
 
 
 @asynccontextmanager
-async def open_cluster_gateway(provider: Provider, store: Store, secrets: SecretStore) -> AsyncIterator[Gateway]:
-    """Manage a cluster's Services for the duration of the block. They keep carrying traffic afterward."""
+async def open_cluster_gateway(
+    provider: Provider,
+    settings: Settings,
+    store: Store,
+    secrets: SecretStore,
+    mesh: GatewayMesh | None,
+    images: ImageSource,
+    engines: Collection[DockerProvider],
+) -> AsyncIterator[Gateway]:
+    """Manage a cluster's Services and gateway pods for the duration of the block. They keep working afterward.
+
+    `engines` are the node's current Docker providers, one of which builds the pods' image for `images` to push.
+    """
     assert isinstance(provider, KubernetesProvider)
-    gateway = KubernetesGateway(provider.cluster, store, secrets)
-    restoring = asyncio.create_task(gateway.run(), name=f"gateway {provider.info.id}")
+    native = KubernetesGateway(provider.cluster, store, secrets)
+    gateway: Gateway = native
+    if mesh:
+        pods = ClusterGatewayPods(provider.cluster, partial(_ensure_image, provider, settings, images, engines))
+        load_tunnels = partial(asyncio.to_thread, _create_tunnels, provider.info.id, pods, settings, mesh)
+        native.select_backends = partial(_select_backends, provider, store)
+        gateway = ClusterGateway(
+            native, store.traffic, provider.info.id, mesh, has_pod=pods.exists, load_tunnels=load_tunnels
+        )
+    restoring = asyncio.create_task(native.run(), name=f"gateway {provider.info.id}")
     try:
         yield gateway
     finally:
         restoring.cancel()
         await asyncio.wait([restoring])
+
+
+def _create_tunnels(
+    provider_id: str, pods: ClusterGatewayPods, settings: Settings, mesh: GatewayMesh
+) -> "PodTunnels":
+    from iarnet.gateway.tunnels.pods import PodTunnels
+
+    return PodTunnels(
+        provider_id, pods, access_log=settings.gateway.access_log, is_revoked=lambda node_id: mesh.is_revoked(node_id)
+    )
+
+
+async def _select_backends(provider: KubernetesProvider, store: Store, app: str) -> dict[str, Backend]:
+    traffic = await store.traffic.get_app_traffic(app, provider.info.id)
+    ports = select_forwarded_ports(traffic)
+    backend = Backend(provider.cluster.names.gateway_selector(app), ports)
+    return {service.component: backend for service in traffic.services if service.name in ports}
+
+
+async def _ensure_image(
+    provider: KubernetesProvider,
+    settings: Settings,
+    source: ImageSource,
+    engines: Collection[DockerProvider],
+    app: str,
+) -> PodImage:
+    """Return `gateway.image`, or else the image with this node's Envoy, which is built if the registry lacks it."""
+    if image := settings.gateway.image:
+        await provider.ensure_image(image, source)
+        return await provider.images.resolve(app, image, provider.info.architecture)
+    binary, architecture = Path(find_envoy_binary(settings.gateway.binary)), detect_envoy_architecture()
+    image = await asyncio.to_thread(name_gateway_image, DEFAULT_BASE_IMAGE, binary)
+    # The registry's copy is preferred, because a second build has another digest, which would replace the pods.
+    is_pushed = await provider.images.is_pushed(image, architecture)
+    if not is_pushed:
+        await _select_engine(engines, architecture).build_gateway_image(binary)
+    await provider.images.ensure(image, None if is_pushed else source, architecture)
+    return await provider.images.resolve(app, image, architecture)
+
+
+def _select_engine(engines: Collection[DockerProvider], architecture: str) -> DockerProvider:
+    for engine in sorted(engines, key=lambda each: (each.info.is_remote_engine, each.info.id)):
+        if engine.info.architecture == architecture:
+            return engine
+    raise PrerequisiteMissing(
+        f"The image of the gateway pod must be built, but this node has no Docker engine for {architecture}.",
+        where="gateway.image",
+        hint="Set gateway.image to an image with Envoy and Perl, or connect an engine with `iarnet providers add`.",
+    )

@@ -1,6 +1,7 @@
 """Wiring of Kubernetes providers. A node imports their code only once it uses a cluster."""
 
 import asyncio
+import platform
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -10,6 +11,7 @@ from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.config.settings import Settings
 from iarnet.models.provider import ProviderInfo, ProviderRegistration
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
+from iarnet.providers.docker.engine_info import parse_architecture
 from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.secrets.base import SecretStore
 from workers.wiring.registries import create_registry_client
@@ -70,7 +72,29 @@ class NodeClusters:
             registries = create_registry_client(self.settings, self.secrets)
             images = ClusterImages(info.id, registries, options.registry or self.settings.builds.registry)
             return KubernetesProvider(
-                located, client, owner=self.owner, secrets=self.secrets, options=options, images=images
+                located,
+                client,
+                owner=self.owner,
+                secrets=self.secrets,
+                options=options,
+                images=images,
+                gateway_architecture=_select_gateway_architecture(
+                    self.settings, has_registry=images.delivery != "none"
+                ),
             )
 
         return KubernetesProviderFactory(construct, self.secrets, self.service_account)
+
+
+def detect_envoy_architecture() -> str:
+    """Return the CPU architecture of this node's Envoy binary, by the name that images use."""
+    return parse_architecture({"Architecture": platform.machine()})
+
+
+def _select_gateway_architecture(settings: Settings, *, has_registry: bool) -> str | None:
+    """Return the architecture of the gateway pods' image: "" for any, or None if no image can reach a cluster."""
+    if not (settings.gateway.enabled and settings.gateway.remote):
+        return None
+    if settings.gateway.image:
+        return ""
+    return detect_envoy_architecture() if has_registry and platform.system() == "Linux" else None

@@ -53,6 +53,7 @@ class RemoteGateways:
         self._store = store
         self._secrets = secrets
         self._remotes: dict[str, _RemoteGateway] = {}
+        self._engines: dict[str, DockerProvider] = {}
         self._clusters: dict[str, tuple[Gateway, AsyncExitStack]] = {}
 
     def list_gateways(self) -> Mapping[str, Gateway]:
@@ -67,7 +68,9 @@ class RemoteGateways:
         """
         id = provider.info.id
         if provider.info.type == "kubernetes":
-            await self._attach_cluster(provider)
+            await self._attach_cluster(provider, images)
+        if isinstance(provider, DockerProvider):
+            self._engines[id] = provider
         if not isinstance(provider, DockerProvider) or not (container := provider.gateway_container):
             return
         if container.retired and not await self._is_still_serving(id, container):
@@ -81,6 +84,7 @@ class RemoteGateways:
 
     async def remove(self, provider_id: str) -> None:
         """Delete a provider's services, and remove its gateway container if the engine is reachable."""
+        self._engines.pop(provider_id, None)
         await self._detach_cluster(provider_id)
         traffic = self._store.traffic
         for app in {service.app for service in await traffic.list_services(provider_id=provider_id)}:
@@ -93,6 +97,7 @@ class RemoteGateways:
 
     async def detach(self, provider_id: str) -> None:
         """Stop managing a provider's gateway. It keeps serving traffic until the next `attach` takes it over."""
+        self._engines.pop(provider_id, None)
         await self._detach_cluster(provider_id)
         if remote := self._remotes.pop(provider_id, None):
             await _close(remote)
@@ -101,10 +106,14 @@ class RemoteGateways:
         """Stop managing all gateways. They keep serving traffic."""
         await asyncio.gather(*map(_close, self._remotes.values()), *map(self._detach_cluster, [*self._clusters]))
 
-    async def _attach_cluster(self, provider: Provider) -> None:
+    async def _attach_cluster(self, provider: Provider, images: ImageSource) -> None:
         await self._detach_cluster(provider.info.id)
         open_gateway, stack = await asyncio.to_thread(_import_cluster_gateway), AsyncExitStack()
-        gateway = await stack.enter_async_context(open_gateway(provider, self._store, self._secrets))
+        gateway = await stack.enter_async_context(
+            open_gateway(
+                provider, self._settings, self._store, self._secrets, self._mesh, images, self._engines.values()
+            )
+        )
         self._clusters[provider.info.id] = (gateway, stack)
 
     async def _detach_cluster(self, provider_id: str) -> None:
@@ -134,7 +143,7 @@ class RemoteGateways:
         )
 
 
-def _import_cluster_gateway() -> Callable[[Provider, Store, SecretStore], AbstractAsyncContextManager[Gateway]]:
+def _import_cluster_gateway() -> Callable[..., AbstractAsyncContextManager[Gateway]]:
     from workers.wiring.cluster_gateway import open_cluster_gateway
 
     return open_cluster_gateway

@@ -1,25 +1,17 @@
 """Wiring of the gateways' tunnel listeners: where they listen, and the addresses that lead to them."""
 
-import asyncio
-import socket
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
-from pydantic import ValidationError
-
 from iarnet.config.network import parse_advertised_address
 from iarnet.config.settings import Settings
-from iarnet.errors import GatewayUnavailable
 from iarnet.gateway.base import GatewayRelays
 from iarnet.gateway.mesh import GatewayMesh
+from iarnet.gateway.tunnels.addresses import resolve_tunnel_addresses
 from iarnet.gateway.tunnels.sync import TunnelHost
 from iarnet.models.tunnels import TunnelAddress, TunnelGateway
 from iarnet.network.advertised_address import detect_host
-
-_RESOLVE_TIMEOUT_S = 5.0
-_MAX_HOST_ADDRESSES = 4
 
 
 def create_tunnel_host(
@@ -44,20 +36,7 @@ def create_tunnel_host(
 async def _list_addresses(
     settings: Settings, remote_host: str, relays: GatewayRelays | None, key_hash: str, port: int
 ) -> list[TunnelAddress]:
-    host = remote_host or _find_own_host(settings)
-    try:
-        async with asyncio.timeout(_RESOLVE_TIMEOUT_S):
-            found = await asyncio.get_running_loop().getaddrinfo(host, port, family=socket.AF_INET)
-    except OSError as error:
-        raise GatewayUnavailable(
-            f"Cannot resolve {host} to an IPv4 address for the gateway's tunnels: {error}",
-            where=host,
-            hint="Check the name, or use an IPv4 address.",
-        ) from error
-    addresses = []
-    for ip in sorted({str(each[4][0]) for each in found})[:_MAX_HOST_ADDRESSES]:
-        with suppress(ValidationError):
-            addresses.append(TunnelAddress(ip=ip, port=port))
+    addresses = await resolve_tunnel_addresses(remote_host or _find_own_host(settings), port)
     if relays and addresses:
         addresses += await relays.list_addresses(TunnelGateway(key_hash=key_hash, addresses=tuple(addresses)))
     return addresses

@@ -11,15 +11,16 @@ import httpx
 from iarnet.errors import GatewayRefused, GatewayUnavailable, IarnetError
 from iarnet.gateway.envoy.config.gateway_pod import POD_PATHS, build_pod_command, build_pod_files
 from iarnet.gateway.envoy.process.admin import EnvoyAdminClient
+from iarnet.gateway.tunnels.addresses import resolve_tunnel_addresses
 from iarnet.gateway.tunnels.identity import KEY_FILE, TunnelIdentity, generate_identity_pem, parse_identity
 from iarnet.gateway.tunnels.sync import exclude_revoked, list_reachable_providers
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.gateway_pod import needs_gateway_pod
 from iarnet.models.traffic import EndpointLoad
-from iarnet.models.tunnels import MAX_TUNNEL_ADDRESSES, TunnelAddress, TunnelGateway
+from iarnet.models.tunnels import MAX_TUNNEL_ADDRESSES, TunnelGateway
 
 _MAX_FILES_BYTES = 1 << 20  # the limit of a Secret
-_MIN_APPLY_TIMEOUT_S = 30.0
+_APPLY_TIMEOUT_S = 60.0
 _POLL_INTERVAL_S = 0.2
 _RELOAD_INTERVAL_S = 1.0
 _UNUSED_TIMEOUT_S = 60.0
@@ -44,8 +45,8 @@ class GatewayPods(Protocol):
     async def start(self, app: str, command: Sequence[str]) -> None:
         """Create the pod and the Service of its tunnel port, and wait until both are ready."""
 
-    async def list_addresses(self, app: str) -> list[TunnelAddress]:
-        """Return the addresses that lead to the tunnel port, without a request; none if an object is missing."""
+    async def list_hosts(self, app: str) -> list[tuple[str, int]]:
+        """Return the hosts and ports that lead to the pod, without a request; none if an object is missing."""
 
     async def connect(self, app: str, traffic: AppTraffic) -> dict[str, str]:
         """Admit the pod's clients, and return an IP address for each local endpoint that outlives its pods."""
@@ -73,9 +74,6 @@ class _Subscriptions(NamedTuple):
 class PodTunnels:
     """Runs a gateway pod for each app that spans a cluster and another provider.
 
-    The cluster's gateway calls `apply` before it points Services at the pod (`select_forwarded_ports`), and
-    `release_unused` afterwards.
-
     Args:
         provider_id: The cluster's provider.
         pods: Manages the pods.
@@ -96,6 +94,7 @@ class PodTunnels:
         self._command = build_pod_command(access_log)
         self._is_revoked = is_revoked
         self._keys: dict[str, bytes] = {}
+        self._desired: dict[str, AppTraffic] = {}
         self._applied: dict[str, AppTraffic] = {}
         self._described_at: dict[str, float] = {}
         self._locks: dict[str, asyncio.Lock] = {}
@@ -109,49 +108,42 @@ class PodTunnels:
         """
         async with self._lock(app):
             identity = await self._start(app)
-            if app not in self._applied:
+            if app in self._desired:  # restores a Secret that was deleted
+                await self._apply(app, identity, self._desired[app])
+            else:
                 self._described_at[app] = time.monotonic()
-            addresses = await self._pods.list_addresses(app)
+            hosts = (await self._pods.list_hosts(app))[:MAX_TUNNEL_ADDRESSES]
+        addresses = [address for host in hosts for address in await resolve_tunnel_addresses(*host)]
         return TunnelGateway(key_hash=identity.key_hash, addresses=tuple(addresses[:MAX_TUNNEL_ADDRESSES]))
 
-    async def apply(self, app: str, traffic: AppTraffic, within_s: float) -> None:
-        """Make an app's pod use a configuration, if the app needs a pod.
+    async def apply(self, app: str, traffic: AppTraffic) -> None:
+        """Make an app's pod use a configuration, or remove the pod if the app does not need it.
 
         Raises:
             GatewayRefused: The configuration is too large, or Envoy rejects it.
             GatewayUnavailable: The pod did not confirm it in time.
             ProviderError: The cluster can't be changed.
         """
-        if not needs_gateway_pod(traffic):
-            return
-        traffic = traffic.model_copy(
-            update={"tunnels": exclude_revoked(traffic.tunnels, self._provider_id, self._is_revoked)}
-        )
         async with self._lock(app):
-            identity = await self._start(app)
+            if not needs_gateway_pod(traffic):
+                await self._remove_unused(app, is_served=bool(traffic.services))
+                return
             self._described_at.pop(app, None)
-            if self._applied.get(app) == traffic:
-                return
-            self._applied.pop(app, None)
-            before = await self._read_subscriptions(app)
-            version = await self._write(app, identity, traffic, await self._pods.connect(app, traffic))
-            await self._wait_until_loaded(app, version, before, max(within_s, _MIN_APPLY_TIMEOUT_S))
-            # Only now: another app's Service may get an address that is released.
-            await self._pods.disconnect(app, keep={endpoint.instance for endpoint in traffic.endpoints})
-            self._applied[app] = traffic
+            self._desired[app] = self._exclude_revoked(traffic)
+            try:
+                await self._apply(app, await self._start(app), self._desired[app])
+            except GatewayRefused:
+                del self._desired[app]
+                raise
 
-    async def release_unused(self, app: str, traffic: AppTraffic) -> None:
-        """Remove an app's pod unless the app needs it, or is about to. Raises `ProviderError`."""
-        if needs_gateway_pod(traffic):
-            return
-        async with self._lock(app):
-            is_new = app in self._described_at and time.monotonic() < self._described_at[app] + _UNUSED_TIMEOUT_S
-            if is_new and traffic.services:
-                return
-            if app in self._keys or await self._pods.exists(app):
-                await self._pods.remove(app)
-            for known in (self._keys, self._applied, self._described_at):
-                known.pop(app, None)
+    def list_apps(self) -> set[str]:
+        """Return the apps whose pods this object has started or adopted."""
+        return {*self._keys}
+
+    def list_outdated(self) -> set[str]:
+        """Return the apps that need `apply` although the store is unchanged: a pod is unused, or a member revoked."""
+        unused = {app for app, at in self._described_at.items() if time.monotonic() >= at + _UNUSED_TIMEOUT_S}
+        return unused | {app for app, traffic in self._desired.items() if traffic != self._exclude_revoked(traffic)}
 
     async def list_imported_loads(self, app: str, component: str, traffic: AppTraffic) -> list[EndpointLoad]:
         """Return the pod's load on a component's instances elsewhere. One without a working tunnel is unhealthy.
@@ -178,9 +170,22 @@ class PodTunnels:
     def _create_admin(self, app: str) -> EnvoyAdminClient:
         return EnvoyAdminClient(_AdminTransport(self._pods, app))
 
+    def _exclude_revoked(self, traffic: AppTraffic) -> AppTraffic:
+        tunnels = exclude_revoked(traffic.tunnels, self._provider_id, self._is_revoked)
+        return traffic.model_copy(update={"tunnels": tunnels})
+
+    async def _remove_unused(self, app: str, *, is_served: bool) -> None:
+        """Remove an app's pod, unless it was just described and its participants are about to be stored."""
+        if is_served and app in self._described_at and app not in self.list_outdated():
+            return
+        if await self._pods.exists(app):
+            await self._pods.remove(app)
+        for known in (self._keys, self._desired, self._applied, self._described_at):
+            known.pop(app, None)
+
     async def _start(self, app: str) -> TunnelIdentity:
         """Create whatever is missing of an app's pod, keeping its key and configuration."""
-        if app in self._keys and await self._pods.list_addresses(app):
+        if app in self._keys and await self._pods.list_hosts(app):
             return parse_identity(self._keys[app])
         self._applied.pop(app, None)
         stored = (await self._pods.read_files(app)).get(KEY_FILE)
@@ -199,6 +204,16 @@ class PodTunnels:
         self._keys[app] = pem
         return identity
 
+    async def _apply(self, app: str, identity: TunnelIdentity, traffic: AppTraffic) -> None:
+        if self._applied.get(app) == traffic:
+            return
+        self._applied.pop(app, None)
+        before, upstreams = await asyncio.gather(self._read_subscriptions(app), self._pods.connect(app, traffic))
+        await self._wait_until_loaded(app, await self._write(app, identity, traffic, upstreams), before)
+        # Only now, because another app's Service may get an address that is released.
+        await self._pods.disconnect(app, keep=upstreams.keys())
+        self._applied[app] = traffic
+
     async def _write(
         self, app: str, identity: TunnelIdentity, traffic: AppTraffic, upstreams: Mapping[str, str]
     ) -> str:
@@ -214,12 +229,10 @@ class PodTunnels:
         await self._pods.write_files(app, files)
         return built.version
 
-    async def _wait_until_loaded(
-        self, app: str, version: str, before: _Subscriptions | None, within_s: float
-    ) -> None:
+    async def _wait_until_loaded(self, app: str, version: str, before: _Subscriptions | None) -> None:
         reload_at, current = 0.0, before
         with suppress(TimeoutError):
-            async with asyncio.timeout(within_s):
+            async with asyncio.timeout(_APPLY_TIMEOUT_S):
                 while not (current and current.versions == {version}):
                     if current and current.rejections > (before.rejections if before else 0):
                         raise GatewayRefused(
@@ -236,7 +249,7 @@ class PodTunnels:
                     current = await self._read_subscriptions(app)
                 return
         raise GatewayUnavailable(
-            f"The gateway pod of {app} did not load its configuration within {within_s:g} s.",
+            f"The gateway pod of {app} did not load its configuration within {_APPLY_TIMEOUT_S:g} s.",
             where=self._provider_id,
             hint="Check the pod with `kubectl describe pods --all-namespaces -l iarnet.gateway`.",
         )

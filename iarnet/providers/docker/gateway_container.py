@@ -82,11 +82,7 @@ class GatewayContainer:
         if self._base.has_envoy:
             await self._images.ensure(base, None)
             return base
-        name = f"{_IMAGE_REPOSITORY}:{await asyncio.to_thread(_digest, base, binary)}"
-        if not await self._engine.has_image(name):
-            await self._images.ensure(base, None)
-            await self._build(name, binary)
-        return name
+        return await build_gateway_image(self._engine, self._images, base, binary)
 
     @property
     def retired(self) -> bool:
@@ -186,26 +182,37 @@ class GatewayContainer:
             )
         await self._engine.call(lambda c: c.start(self._name))
 
-    async def _build(self, name: str, binary: Path) -> None:
-        with tempfile.TemporaryFile() as context:
-            await asyncio.to_thread(_write_build_context, context, self._base.image, binary)
-            context.seek(0)
-            options = {
-                "params": {"t": name, "rm": 1, "forcerm": 1, "networkmode": "none"},
-                "headers": {"Content-Type": "application/x-tar", "Content-Encoding": "gzip"},
-            }
-            output = await self._engine.call(
-                lambda c: send_engine_request(c, "POST", "/build", data=context, **options).text
-            )
-        if not await self._engine.has_image(name):
-            reason = json.loads(output.splitlines()[-1]).get("error", output) if output else "no response"
-            raise ProviderError(f"Building the gateway image failed: {reason}", where=self._engine.connection.url)
+
+async def build_gateway_image(engine: DockerEngineClient, images: ImageFetcher, base: str, binary: Path) -> str:
+    """Add an Envoy binary to a base image, unless the engine has the result, and return its name.
+
+    Raises:
+        ImageUnavailable: The base image can't be pulled.
+        ProviderError: The build failed.
+    """
+    name = await asyncio.to_thread(name_gateway_image, base, binary)
+    if await engine.has_image(name):
+        return name
+    await images.ensure(base, None)
+    with tempfile.TemporaryFile() as context:
+        await asyncio.to_thread(_write_build_context, context, base, binary)
+        context.seek(0)
+        options = {
+            "params": {"t": name, "rm": 1, "forcerm": 1, "networkmode": "none"},
+            "headers": {"Content-Type": "application/x-tar", "Content-Encoding": "gzip"},
+        }
+        output = await engine.call(lambda c: send_engine_request(c, "POST", "/build", data=context, **options).text)
+    if not await engine.has_image(name):
+        reason = json.loads(output.splitlines()[-1]).get("error", output) if output else "no response"
+        raise ProviderError(f"Building the gateway image failed: {reason}", where=engine.connection.url)
+    return name
 
 
-def _digest(base: str, binary: Path) -> str:
+def name_gateway_image(base: str, binary: Path) -> str:
+    """Return the content-based name of the image that `build_gateway_image` builds. It reads the whole binary."""
     with binary.open("rb") as file:
         content = hashlib.file_digest(file, "sha256").hexdigest()
-    return hashlib.sha256(f"{base} {content}".encode()).hexdigest()[:16]
+    return f"{_IMAGE_REPOSITORY}:{hashlib.sha256(f'{base} {content}'.encode()).hexdigest()[:16]}"
 
 
 def _write_build_context(context: IO[bytes], base: str, binary: Path) -> None:

@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import aclosing, suppress
+from pathlib import Path
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -52,7 +53,12 @@ from iarnet.providers.docker.container_spec import (
 )
 from iarnet.providers.docker.engine_info import check_engine_health, parse_architecture
 from iarnet.providers.docker.fencing import EpochFence
-from iarnet.providers.docker.gateway_container import DEFAULT_BASE_IMAGE, GatewayContainer, GatewayImage
+from iarnet.providers.docker.gateway_container import (
+    DEFAULT_BASE_IMAGE,
+    GatewayContainer,
+    GatewayImage,
+    build_gateway_image,
+)
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.docker.inventory import ResourceInventory, container_names, is_instance_container
 from iarnet.providers.docker.local_routes import LocalRoutes
@@ -386,6 +392,10 @@ class DockerProvider:
         """Fetch the gateway container's base image. Raises `ImageUnavailable` or `ProviderError`."""
         if self._gateway_image:
             await self._images.ensure(self._gateway_image.image, source)
+
+    async def build_gateway_image(self, binary: Path) -> None:
+        """Build the default gateway image for a cluster. Raises `ImageUnavailable` or `ProviderError`."""
+        await build_gateway_image(self._slow_engine, self._images, DEFAULT_BASE_IMAGE, binary)
 
     async def aclose(self) -> None:
         """Close the engine connection and its thread pools."""

@@ -24,7 +24,7 @@ from iarnet.models.reconciliation import ManagedResource
 from iarnet.models.resources import Capacity
 from iarnet.providers.base import ExecSession, ImageSource, SecretReader
 from iarnet.providers.kubernetes import kinds, launcher
-from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster
+from iarnet.providers.kubernetes.capacity import CapacityReader, describe_cluster, get_architecture
 from iarnet.providers.kubernetes.claims import remove_claim
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.cluster import Cluster
@@ -67,6 +67,8 @@ class KubernetesProvider(NativeServicesMixin):
         secrets: Resolves the secrets in environment variables, commands and files.
         options: How the cluster is used.
         images: Makes images pullable for the cluster.
+        gateway_architecture: The CPU architecture of the gateway pod's image, or "" for any. With None, there is no
+            such image, so applications cannot span this provider and another.
     """
 
     def __init__(
@@ -78,12 +80,15 @@ class KubernetesProvider(NativeServicesMixin):
         secrets: SecretReader,
         options: KubernetesOptions,
         images: ClusterImages,
+        gateway_architecture: str | None = None,
     ) -> None:
         features = {**describe_networking(options), "image_delivery": images.delivery}
+        features["tunnels"] = gateway_architecture is not None
         self.info = info.model_copy(update={"capabilities": CAPABILITIES.model_copy(update=features)})
         self.cluster = Cluster(client, owner, options)
         """What the provider shares with its gateway."""
         self.images = images
+        self._gateway_architecture = gateway_architecture
         self._owner = owner
         self._secrets = secrets
         self._capacity = CapacityReader(self.cluster)
@@ -264,6 +269,10 @@ class KubernetesProvider(NativeServicesMixin):
             with suppress(IarnetError):
                 nodes = await self._capacity.list_nodes()
                 self.info = describe_cluster(self.info, nodes, self.cluster.options)
+                if nodes and self._gateway_architecture:
+                    tunnels = self._gateway_architecture in map(get_architecture, nodes)
+                    capabilities = self.info.capabilities.model_copy(update={"tunnels": tunnels})
+                    self.info = self.info.model_copy(update={"capabilities": capabilities})
         return health
 
     async def check_access(self) -> ProviderHealth:
