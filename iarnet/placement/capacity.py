@@ -23,7 +23,7 @@ def limit_capacity(
 
     Foreign usage counts as used only to the extent that it does not fit into the rest of the machine.
     """
-    limited = {kind: limit for kind, limit in limits if kind in measured.unknown and limit is not None}
+    limited: dict[str, int] = {kind: n for kind, n in limits if kind in measured.unknown and n is not None}
     usable = measured.total.minus(system_reserve).model_copy(update=limited)
     total = limits.cap(usable)
     foreign = measured.used.minus(measured.requested or managed_usage).minus(usable.minus(total))
@@ -60,7 +60,7 @@ def enforced_resources(state: ProviderState) -> tuple[str, ...]:
 
 
 def list_free_per_machine(state: ProviderState) -> list[Resources]:
-    """Return what is free on each machine of a cluster.
+    """Return the free resources of each machine of a cluster.
 
     If the instances request more than is reserved, some were removed after the measurement. It is unknown which, so
     none of them count here; the provider's total still accounts for the others.

@@ -93,16 +93,21 @@ def _smaller_override(group: Sequence[PlacementDemand], states: Sequence[Provide
         )
     )
     kind = next(lacking, "")
-    if not kind and (unfitting := find_unfitting_demand(group, states[0])):
-        free = list_free_per_machine(states[0])
-        kind = min(
-            (k for k in MACHINE_RESOURCES if getattr(unfitting.resources, k)),
-            key=lambda k: count_fitting_instances(Resources(**{k: getattr(unfitting.resources, k)}), free),
-        )
-        return f"{unfitting.component}.{_SMALL_OVERRIDES[kind]}"
+    if not kind and (override := _fit_on_one_machine(group, states)):
+        return override
     kind = kind or "memory_bytes"
     biggest, fit = (
         largest_resource_demand(group, kind),
         max(count_fitting_replicas(group, state, kind) for state in states),
     )
     return f"{biggest.component}.{f'replicas={fit}' if 0 < fit < biggest.replicas else _SMALL_OVERRIDES[kind]}"
+
+
+def _fit_on_one_machine(group: Sequence[PlacementDemand], states: Sequence[ProviderState]) -> str:
+    """Return an override for a demand that is too large for the machines of a cluster, or "" if there is none."""
+    for state in states:
+        if demand := find_unfitting_demand(group, state):
+            free, needs = list_free_per_machine(state), dict(demand.resources)
+            fitting = {k: count_fitting_instances(Resources(**{k: needs[k]}), free) for k in MACHINE_RESOURCES}
+            return f"{demand.component}.{_SMALL_OVERRIDES[min(fitting, key=fitting.__getitem__)]}"
+    return ""

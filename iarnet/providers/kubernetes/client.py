@@ -90,7 +90,7 @@ class KubernetesClient:
     async def list_with_version(
         self, kind: Kind, namespace: str | None = None, *, labels: Mapping[str, str] | None = None, fields: str = ""
     ) -> tuple[Sequence[Object], str]:
-        """Return what `list` does, and the resource version from which a watch continues.
+        """Return the objects as `list` does, and the resource version from which a watch continues.
 
         The request names no resource version, so the result is current even if the server's watch cache lags.
         """

@@ -99,7 +99,7 @@ class KubernetesProvider(NativeServicesMixin):
         self._locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     async def capacity(self) -> Capacity:
-        """Return what the eligible nodes can allocate, and what pods request of it."""
+        """Return the allocatable resources of the eligible nodes, and the requests of their pods."""
         return await self._capacity.read_capacity()
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:

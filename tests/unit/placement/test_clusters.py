@@ -38,7 +38,7 @@ def test_replica_must_fit_on_one_machine() -> None:
 def test_cpu_is_not_overcommitted() -> None:
     wide = PlacementDemand(component="web", resources=Resources(cpu_millis=1500, memory_bytes=1))
     with pytest.raises(InsufficientCapacity, match="no cluster node has room") as error:
-        place([wide], [cluster(4, 4)])
+        place([wide], [linked("d", 0), cluster(4, 4)])
     assert "--set web.cpu=" in error.value.hint
     with pytest.raises(InsufficientCapacity, match="cpu 3 requested, 2 free"):
         place([wide.model_copy(update={"replicas": 2})], [cluster(4, 4)])
