@@ -1,6 +1,7 @@
 """Instances on a real cluster: what their pods get, what outlives them, and why they fail to start."""
 
 import asyncio
+import subprocess
 import uuid
 from collections.abc import AsyncIterator
 from typing import Any
@@ -28,7 +29,8 @@ from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.workloads import watch_workloads
 from iarnet.secrets.base import variable_secret_prefix
-from tests.contract.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness, push_image
+from tests.contract.docker_engine import IMAGE, engine_url
+from tests.contract.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
 from tests.contract.provider_harness import PORT, PlainSecrets, instance_spec
 from tests.kubernetes_cluster import KubernetesCluster
 
@@ -187,7 +189,7 @@ async def test_deleted_pod_comes_back_as_the_same_instance(harness: KubernetesHa
 
 
 async def test_postgresql_keeps_the_data_of_its_image_volume(harness: KubernetesHarness) -> None:
-    image = await asyncio.to_thread(push_image, harness.kube.kubeconfig, harness.kube.registry, "postgres:16")
+    image = await asyncio.to_thread(harness.kube.push_image, "postgres:16")
     first = build_spec(
         harness,
         "db",
@@ -217,7 +219,7 @@ async def test_postgresql_keeps_the_data_of_its_image_volume(harness: Kubernetes
 
 
 async def test_nginx_runs_with_the_default_capabilities(harness: KubernetesHarness) -> None:
-    image = await asyncio.to_thread(push_image, harness.kube.kubeconfig, harness.kube.registry, "nginx:alpine")
+    image = await asyncio.to_thread(harness.kube.push_image, "nginx:alpine")
     check, capabilities = HealthCheck(type="http"), tuple(UNPRIVILEGED_CAPABILITIES)
     ports = (PortBinding(port=80),)
     spec = build_spec(harness, image=image, command=None, ports=ports, health=check, capabilities=capabilities)
@@ -239,6 +241,18 @@ async def test_shared_volume_gets_the_files_of_the_image_and_outlives_its_pods(h
     assert (lines[0].partition(":")[0], lines[-1]) == ("root", "written")
     with pytest.raises(Conflict, match="in use"):
         await harness.provider.release(harness.app, 1, ("api/data",))
+
+
+async def test_image_without_a_shell_gets_an_empty_volume_and_a_note(harness: KubernetesHarness) -> None:
+    dockerfile = f"FROM scratch\nCOPY --from={IMAGE} /bin/busybox /sleep\n"
+    image, build = "iarnet-test/no-shell:1", ["docker", "--host", engine_url(), "build", "-q", "-t"]
+    await asyncio.to_thread(subprocess.run, [*build, image, "-"], input=dockerfile.encode(), check=True, timeout=120)
+    pushed = await asyncio.to_thread(harness.kube.push_image, image)
+    instance = await harness.provider.deploy(
+        build_spec(harness, image=pushed, command=("/sleep", "600"), volumes=(DATA,))
+    )
+    assert (instance.state, instance.volumes) == ("running", ("web/data",))
+    assert ["has no shell" in note for note in instance.notes] == [True]
 
 
 async def test_release_keeps_a_namespace_with_foreign_objects(harness: KubernetesHarness) -> None:
@@ -265,7 +279,7 @@ async def test_image_that_cannot_be_pulled(harness: KubernetesHarness) -> None:
     spec = build_spec(harness, image=f"{harness.kube.registry}/missing:1", volumes=(DATA,))
     message = await fail_to_deploy(harness, spec, ImageUnavailable)
     assert "ErrImagePull" in message or "ImagePullBackOff" in message
-    assert "not found" in message
+    assert "failed to resolve reference" in message
 
 
 async def test_missing_executable(harness: KubernetesHarness) -> None:

@@ -1,6 +1,7 @@
 """The instances in a cluster, as the watch cache shows them. Reading them costs no request."""
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Sequence
 
 from iarnet.providers.kubernetes import kinds
@@ -26,8 +27,11 @@ class WorkloadView:
 
     def list_all(self, labels: dict[str, str]) -> list[Workload]:
         """Return the workloads whose controllers have all of these labels, including misnamed ones."""
+        pods = defaultdict(list)
+        for pod in self.pods.list(labels=labels):
+            pods[_get_instance_key(pod)].append(pod)
         return [
-            Workload(identity, controller, self.list_pods(controller))
+            Workload(identity, controller, pods[_get_instance_key(controller)])
             for watch in self.controllers
             for controller in watch.list(labels=labels)
             if not is_terminating(controller) and (identity := read_identity(controller, self.cluster.provider_id))
@@ -35,8 +39,8 @@ class WorkloadView:
 
     def list_pods(self, controller: Object) -> Sequence[Object]:
         """Return the pods with the instance label of a controller."""
-        metadata = controller["metadata"]
-        return self.pods.list(metadata["namespace"], labels={NAME_LABEL: metadata["labels"].get(NAME_LABEL, "")})
+        namespace, name = _get_instance_key(controller)
+        return self.pods.list(namespace, labels={NAME_LABEL: name})
 
     def is_misnamed(self, workload: Workload) -> bool:
         """Return whether a controller is not where a deployment of its instance would create it."""
@@ -49,3 +53,7 @@ async def watch_workloads(cluster: Cluster) -> WorkloadView:
     """Return the view of the owner's instances. Only the first call costs requests."""
     pods, *controllers = await asyncio.gather(*map(cluster.watch, (kinds.POD, *CONTROLLER_KINDS)))
     return WorkloadView(cluster, pods, controllers)
+
+
+def _get_instance_key(found: Object) -> tuple[str, str]:
+    return found["metadata"]["namespace"], found["metadata"]["labels"].get(NAME_LABEL, "")
