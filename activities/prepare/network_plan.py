@@ -133,7 +133,7 @@ class NetworkingRequest:
         specs = build_instance_specs(
             self.revision, component, host_ports[entry], self.owner, self.epoch, served, self.public_urls, host
         )
-        if component.singleton and self.snapshot.states[provider_id].info.type == "kubernetes":
+        if component.singleton and self.snapshot.states[provider_id].info.capabilities.self_healing:
             specs = [spec.model_copy(update={"singleton": True}) for spec in specs]
         return [spec for spec in specs if self.placement.get_provider_id(spec.component, spec.replica) == provider_id]
 

@@ -1,4 +1,4 @@
-"""What a Kubernetes pod cannot honor. Placement and the provider both refuse it."""
+"""The settings that a Kubernetes pod cannot honor. Placement and the provider both refuse them."""
 
 import re
 from typing import NamedTuple

@@ -51,7 +51,7 @@ from iarnet.runtime import fault_injection
 CAPABILITIES = ProviderCapabilities(
     app_networks=False, port_inspection=False, self_healing=True, container_options=POD_CONTAINER_OPTIONS
 )
-"""What every cluster supports. The rest depends on its options and its nodes."""
+"""The capabilities of every cluster. The rest depends on its options and its nodes."""
 
 
 class KubernetesProvider(NativeServicesMixin):

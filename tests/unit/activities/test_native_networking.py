@@ -174,3 +174,12 @@ async def test_a_cluster_serves_the_components_on_other_providers(world: NativeW
     assert world.list_served("p").keys() == world.list_served("q").keys() == {"web", "db"}
     assert "store" in world.get_spec("web").gateway_hosts
     assert not await world.deploy((SITE, "p"), (DB, "q"))
+
+
+@pytest.mark.parametrize("self_healing", [False, True])
+async def test_only_a_platform_that_replaces_instances_learns_of_singletons(
+    world: NativeWorld, self_healing: bool
+) -> None:
+    world.set_capabilities("p", self_healing=self_healing)
+    await world.deploy((WORKER.model_copy(update={"singleton": True}), "p"))
+    assert world.get_spec("worker").singleton == self_healing

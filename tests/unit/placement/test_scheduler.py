@@ -19,7 +19,7 @@ def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:
     used = more.pop("used", Resources())
     fields = {k: more.pop(k) for k in ("reserved", "managed_usage", "status") if k in more}
     return ProviderState(
-        info=ProviderInfo(id=name, name=name, type="memory", **more),
+        info=ProviderInfo(id=name, name=name, **({"type": "memory"} | more)),
         capacity=Capacity(total=total, used=used, available=total.minus(used)),
         health=ProviderHealth(reachable=True),
         seen_at=datetime(2026, 1, 1, tzinfo=UTC),

@@ -49,6 +49,7 @@ def place(demands: list[PlacementDemand], states: list[ProviderState], **more: A
         ({"architectures": ("arm64",)}, {}, {"architecture": "arm64"}, "built for arm64, provider is amd64"),
         ({"needs_secrets": True}, {"trusted_with_secrets": False, "node_id": "n1"}, {}, "`iarnet network trust n1`"),
         ({"peer_refusal": "a runtime"}, {"node_id": "n1"}, {}, "needs a runtime, which peers do not allow"),
+        ({"pod_refusal": "runs as the user www"}, {"type": "kubernetes"}, {}, "web runs as the user www"),
         ({"container_options": ("tty",)}, {"capabilities": ProviderCapabilities(container_options=())}, {}, "tty"),
     ],
 )
