@@ -4,7 +4,10 @@ APP ?=
 ARGS ?=
 IMAGE ?= iarnet:latest
 PREFIX ?= /usr/local
-QUICKSTART = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m workers.process.quickstart
+PROVIDER ?= docker
+RUN = DOCKER_HOST="$$($(PYTHON) setup/machine.py host)" .venv/bin/python -m
+QUICKSTART_docker = workers.process.quickstart
+QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
@@ -49,11 +52,11 @@ chaos: venv machine ## kill node and Temporal 1,000 times while deployments run 
 fuzz: venv ## analyze mutated repositories for a minute, or ARGS=SECONDS
 	@.venv/bin/python -m chaos.fuzzing $(ARGS)
 
-up: venv machine ## start IARNet, and deploy APP=<git url> when given
-	@$(QUICKSTART) up $(APP)
+up: venv machine ## start IARNet, and deploy APP=<git url> when given; PROVIDER=kubernetes deploys the shop to a cluster
+	@$(RUN) $(or $(QUICKSTART_$(PROVIDER)),$(error PROVIDER must be docker or kubernetes)) up $(APP)
 
 down: venv ## stop what `make up` started
-	@$(QUICKSTART) down
+	@$(RUN) $(QUICKSTART_kubernetes) down; status=$$?; $(RUN) $(QUICKSTART_docker) down && exit $$status
 
 cluster: venv machine ## start three nodes on this machine, and deploy the shop across them (needs root)
 	@$(PYTHON) setup/machine.py cluster

@@ -172,9 +172,9 @@ def enter_namespace(path: str) -> None:
             raise OSError(ctypes.get_errno(), f"cannot enter the network namespace {path}")
 
 
-def run_program(*words: str) -> str:
+def run_program(*words: str, timeout_s: float = 120) -> str:
     """Run a program and return its output. Raises `ClusterError` if it fails."""
-    done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=timeout_s, check=False)
     if done.returncode:
         raise ClusterError(f"{' '.join(words)}: {done.stderr.strip()}")
     return done.stdout

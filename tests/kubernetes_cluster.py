@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from cluster.hosts import ClusterError
+from cluster.kubernetes.resources import build_static_volumes, push_image
 from cluster.kubernetes.supervisor import ensure_cluster, install_programs, stop_cluster
-from setup.paths import exclusive_lock
 from tests.conftest import skip_missing
 from tests.contract.docker_engine import engine_url
 
@@ -137,19 +137,8 @@ class KubernetesCluster:
 
         A volume serves one claim, and is not reused after that claim is deleted.
         """
-        storage_class, directory = _generate_name(), self._create_directory()
-        manifests = []
-        for index in range(count):
-            path = directory / str(index)
-            path.mkdir()
-            path.chmod(0o777)
-            spec = {
-                "storageClassName": storage_class,
-                "capacity": {"storage": size},
-                "accessModes": ["ReadWriteOnce"],
-                "hostPath": {"path": str(path)},
-            }
-            manifests.append(_manifest("v1", "PersistentVolume", f"{storage_class}-{index}", spec=spec))
+        storage_class = _generate_name()
+        manifests = build_static_volumes(self._create_directory(), storage_class, count, size)
         self.delete_later("persistentvolume", *(manifest["metadata"]["name"] for manifest in manifests))
         self.apply(*manifests)
         return storage_class
@@ -159,17 +148,12 @@ class KubernetesCluster:
 
         Pods can then pull it by that name, through the mirror, or by the returned reference.
         """
-        reference = f"{self.registry}/{image if '/' in image else f'library/{image}'}"
-        docker = ("--host", engine_url())
-        with exclusive_lock(f"push-{self.registry}"):
-            for words in (("tag", image), ("push",), ("rmi",)):
-                self._run("docker", (*docker, *words, reference), "")
-        return reference
+        return push_image(engine_url(), image, self.registry)
 
     def _create_directory(self) -> Path:
         return Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))
 
-    def _run(self, program: str | Path, words: Sequence[str], stdin: str) -> str:
+    def _run(self, program: Path, words: Sequence[str], stdin: str) -> str:
         done = subprocess.run(
             [program, *words],
             env=os.environ | {"KUBECONFIG": str(self.kubeconfig)},

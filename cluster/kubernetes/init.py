@@ -12,7 +12,7 @@ from cluster.hosts import Internet, run_program
 from cluster.kubernetes.components import Components
 
 # The kubelet sets these for the whole machine, unless they already have these values.
-_KUBELET_SYSCTLS = {
+KUBELET_SYSCTLS = {
     "vm/overcommit_memory": 1,
     "vm/panic_on_oom": 0,
     "kernel/panic": 10,
@@ -49,7 +49,7 @@ def _isolate_files(data: Path) -> None:
     # A write-ahead log in memory spares the API server the latency of a busy disk.
     (data / "etcd").mkdir()
     run_program("mount", "-t", "tmpfs", "-o", "mode=700", "tmpfs", str(data / "etcd"))
-    for name, value in _KUBELET_SYSCTLS.items():
+    for name, value in KUBELET_SYSCTLS.items():
         substitute = Path("/run") / name.replace("/", ".")
         substitute.write_text(f"{value}\n")
         run_program("mount", "--bind", str(substitute), f"/proc/sys/{name}")

@@ -13,12 +13,7 @@ def state_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An existing, world-readable `.iarnet` directory, as earlier versions left it."""
     state_dir = tmp_path / ".iarnet"
     state_dir.mkdir(mode=0o755)
-    for name, path in {
-        "STATE_DIR": state_dir,
-        "DATA_DIR": state_dir / "data",
-        "LOG_FILE": state_dir / "node.log",
-    }.items():
-        monkeypatch.setattr(quickstart, name, path)
+    monkeypatch.setattr(quickstart, "STATE_DIR", state_dir)
     return state_dir
 
 
@@ -43,11 +38,11 @@ class FakeNode:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, **apps: str) -> None:
         self.apps, self.commands, self.failing_app = apps, list[tuple[str, ...]](), ""
-        monkeypatch.setattr(quickstart, "_api_get", self._get)
-        monkeypatch.setattr(quickstart, "_run_cli", self._iarnet)
-        monkeypatch.setattr(quickstart, "_start_node", lambda: self.commands.append(("up",)))
-        monkeypatch.setattr(quickstart, "_is_api_up", lambda: self.commands != [])
-        monkeypatch.setattr(quickstart, "_find_node_process", lambda: None)
+        monkeypatch.setattr(quickstart.Quickstart, "_api_get", self._get)
+        monkeypatch.setattr(quickstart.Quickstart, "_run_cli", self._iarnet)
+        monkeypatch.setattr(quickstart.Quickstart, "_start_node", lambda _: self.commands.append(("up",)))
+        monkeypatch.setattr(quickstart.Quickstart, "_is_api_up", lambda _: self.commands != [])
+        monkeypatch.setattr(quickstart.Quickstart, "_find_node_process", lambda _: None)
 
     def _get(self, _path: str) -> Any:
         return {"apps": [{"name": name, "status": status} for name, status in self.apps.items()]}
