@@ -20,6 +20,7 @@ from bench import (
     host_failover,
     idle_connections,
     instance_restart,
+    kubernetes_deploy_time,
     many_apps,
     noop_import,
     operation_rate,
@@ -59,6 +60,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "gossip_serf": gossip_serf.run,
     "host_failover": host_failover.run,
     "peer_deploy_time": peer_deploy_time.run,
+    "kubernetes_deploy_time": kubernetes_deploy_time.run,
 }
 
 
