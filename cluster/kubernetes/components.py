@@ -193,6 +193,8 @@ class Components:
             "imageGCHighThresholdPercent": 100,
             "evictionHard": {"memory.available": "100Mi", "nodefs.available": "100Mi", "imagefs.available": "100Mi"},
             "registryPullQPS": 0,
+            # A test with a small image must not wait for the large image of another.
+            "serializeImagePulls": False,
             "podLogsDir": str(directory / "logs"),
             "volumePluginDir": str(directory / "volume-plugins"),
             "nodeStatusUpdateFrequency": "5s",
