@@ -89,7 +89,7 @@ from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.control import NodeControl
 from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
 from workers.wiring.kubernetes import NodeClusters
-from workers.wiring.local_cluster import LocalCluster
+from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
 from workers.wiring.providers import ProviderSupervisor, list_remote_engines
 from workers.wiring.providers_readonly import sync_provider_clients
@@ -650,7 +650,7 @@ def _create_api_context(
     return ApiContext(
         store=adapters.store,
         temporal=connected.client,
-        providers=adapters.providers,
+        providers=ApiProviders(adapters.providers, supervisor.local_cluster),
         secrets=adapters.secrets,
         registries=create_registry_client(settings, adapters.secrets),
         token=token,

@@ -5,7 +5,7 @@ If several nodes share a store, each provider is owned by the first node that cl
 
 import asyncio
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
 import structlog
@@ -76,6 +76,7 @@ class ProviderSupervisor:
     @asynccontextmanager
     async def supervise(self) -> AsyncIterator[None]:
         """Attach the available providers, and keep retrying the others for the duration of the block."""
+        await self._report_disabled_cluster()
         await self._sync()
         task = asyncio.create_task(self._run_sync_loop())
         try:
@@ -83,6 +84,8 @@ class ProviderSupervisor:
         finally:
             task.cancel()
             await asyncio.wait([task])
+            if self.local_cluster and self.local_cluster.shared_client:
+                await self.local_cluster.shared_client.aclose()
 
     async def attach_existing(self, provider: Provider) -> None:
         """Attach an existing provider object, or raise `AlreadyExists` if its ID is in use."""
@@ -154,7 +157,7 @@ class ProviderSupervisor:
     async def _attach_local_providers(self) -> None:
         """Attach the node's own cluster and engine. A detected mode prefers the cluster and falls back to Docker."""
         if not self.local_cluster:
-            await asyncio.gather(self._attach_local_docker(self.docker_urls), self._report_disabled_cluster())
+            await self._attach_local_docker(self.docker_urls)
         elif fallback_urls := self.local_cluster.fallback_docker_urls:
             await self._attach_local_cluster(self.local_cluster)
             # An engine that was used once may still run applications.
@@ -167,7 +170,11 @@ class ProviderSupervisor:
 
     async def _attach_local_cluster(self, cluster: LocalCluster) -> None:
         info = cluster.clusters.local_info
-        if self._is_attached(info.id) or not cluster.is_attempt_due or not await self._owns(info):
+        if self._is_attached(info.id) or not cluster.is_attempt_due:
+            return
+        if not await self._owns(info):
+            with suppress(IarnetError):  # the owner has the same configuration, and reports its problems
+                cluster.shared_client = cluster.shared_client or await cluster.clusters.create_local()
             return
         try:
             provider = await cluster.connect()
@@ -179,7 +186,7 @@ class ProviderSupervisor:
 
     async def _report_disabled_cluster(self) -> None:
         """Mark the cluster of an earlier configuration as unreachable, so that placement skips it."""
-        if LOCAL_CLUSTER_ID not in self._problems and (previous := await self._find_own_state(LOCAL_CLUSTER_ID)):
+        if not self.local_cluster and (previous := await self._find_own_state(LOCAL_CLUSTER_ID)):
             await self._report_error(previous.info, "The node's own cluster is disabled.", "Set the mode to k8s.")
 
     async def _find_own_state(self, provider_id: str) -> ProviderState | None:

@@ -16,14 +16,17 @@ from iarnet.gateway.noop import NoopGateway
 from iarnet.models.provider import ProviderRegistration
 from iarnet.monitoring.provider_monitor import ProviderMonitor
 from iarnet.monitoring.registry import ProviderMonitorRegistry
-from iarnet.providers.base import Provider
+from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.docker.factory import DockerOptions
+from iarnet.providers.kubernetes.credentials import ServiceAccount
 from iarnet.providers.memory.provider import MemoryProvider
 from iarnet.providers.registry import ProviderRegistry
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from iarnet.store.sql import SqlStore
 from tests.stores import new_store
 from tests.unit.monitoring.conftest import clock
+from workers.wiring.kubernetes import NodeClusters
+from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.remote_gateways import DEFAULT_GATEWAY_IMAGE, RemoteGateways
 from workflows.runtime.search_attributes import NODE_SEARCH_ATTRIBUTE
@@ -134,3 +137,17 @@ async def test_node_without_stable_name_leaves_provider_to_others(node: Supervis
         assert (node.ids(), await node.store.providers.list_states()) == ([], [])
     async with replace(node.supervisor, shares_store=True).supervise():
         assert (node.ids(), [s.info.home for s in await node.store.providers.list_states()]) == (["far"], ["here"])
+
+
+async def test_every_replica_has_an_api_client_for_the_cluster(node: SupervisorHarness, tmp_path: Path) -> None:
+    (tmp_path / "namespace").write_text("apps")
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
+    clusters = NodeClusters(
+        Settings(data_dir=tmp_path), "here", secrets, ServiceAccount("https://127.0.0.1:1", tmp_path)
+    )
+    cluster = LocalCluster(clusters)
+    async with replace(
+        node.supervisor, shares_store=True, can_own_providers=False, local_cluster=cluster
+    ).supervise():
+        assert node.ids() == []
+        assert ApiProviders(node.providers, cluster).get(LOCAL_CLUSTER_ID).info.port == 1
