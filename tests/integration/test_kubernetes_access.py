@@ -10,12 +10,18 @@ from typing import Any
 import pytest
 
 from iarnet.config.kubernetes import KubernetesOptions
+from iarnet.config.settings import Settings
+from iarnet.models.provider import ProviderRegistration
+from iarnet.providers.capabilities import check_provider_access
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.credentials import ServiceAccount, TrustedKubeconfig
 from iarnet.providers.kubernetes.kubeconfig import parse_kubeconfig
 from iarnet.providers.kubernetes.permission_check import check_access
 from iarnet.providers.kubernetes.permissions import RULES, Rule
+from iarnet.providers.registry import registered_provider_info
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.kubernetes_cluster import KubernetesCluster
+from workers.wiring.kubernetes import NodeClusters
 
 
 def to_manifests(rules: Iterable[Rule]) -> list[dict[str, Any]]:
@@ -71,3 +77,20 @@ async def test_own_kubeconfig_may_run_a_credential_plugin(kube: KubernetesCluste
     (tmp_path / "config").write_text(json.dumps(document))
     async with aclosing(KubernetesClient("lab", TrustedKubeconfig(tmp_path / "config").load_configuration)) as client:
         assert await read_user(client) == account.name
+
+
+@pytest.mark.slow
+async def test_registers_the_service_account_of_the_pod(kube: KubernetesCluster, tmp_path: Path) -> None:
+    namespace = kube.create_namespace()
+    account = kube.create_service_account(namespace, rules=to_manifests(RULES))
+    authority = parse_kubeconfig(account.kubeconfig.read_text()).decode("certificate-authority-data")
+    for name, text in {"ca.crt": authority, "token": account.token, "namespace": namespace}.items():
+        (tmp_path / name).write_text(text)
+    secrets = EncryptedSecretStore(MemoryCiphertextStore(), b"k" * 32)
+    clusters = NodeClusters(Settings(data_dir=tmp_path), "here", secrets, ServiceAccount(kube.server, tmp_path))
+    request = ProviderRegistration(id="own", name="own", type="kubernetes", config={"in_cluster": "true"})
+    registration = await clusters.resolve_registration(request)
+    assert (registration.config["namespace"], registration.secrets) == (namespace, {})
+    info = registered_provider_info(registration, "here")
+    async with aclosing(await clusters.create_registered(info, registration, tmp_path)) as provider:
+        assert (await check_provider_access(provider)).reachable
