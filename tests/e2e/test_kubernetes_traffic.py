@@ -54,7 +54,7 @@ def site(
             "IARNET_DOCKER__HOST": "none",
             "IARNET_MODE": "k8s",
         }
-        with run_node(tmp_path_factory.mktemp("node"), docker_url, **settings) as node:
+        with run_node(tmp_path_factory.mktemp("node"), docker_url, kind=NodeProcess, **settings) as node:
             yield Site(node, kube, namespace, image)
 
 
