@@ -1,4 +1,4 @@
-"""What an instance's pod needs in order to reach other components, and to receive and stop receiving traffic."""
+"""A pod's network settings: host names, named ports, and the delay that lets it drain."""
 
 import math
 from collections.abc import Iterable, Mapping

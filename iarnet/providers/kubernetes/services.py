@@ -1,4 +1,4 @@
-"""What planning asks about a cluster's Services: free node ports, the public host, and names in cluster DNS."""
+"""Queries about a cluster's Services for planning: free node ports, the public host, and names in cluster DNS."""
 
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.errors import ProviderRefused

@@ -184,7 +184,7 @@ def _build_port(service: Service, backend: Backend | None) -> Object:
 
 
 def _build_ingress_annotations(*, https_only: bool, is_grpc: bool) -> dict[str, str]:
-    """Return what the Ingress API has no field for, in the terms of ingress-nginx and Traefik."""
+    """Return the annotations of ingress-nginx and Traefik for options that the Ingress API lacks."""
     annotations = {"nginx.ingress.kubernetes.io/ssl-redirect": "true" if https_only else "false"}
     annotations |= {"traefik.ingress.kubernetes.io/router.tls": "true"} if https_only else {}
     return annotations | ({"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"} if is_grpc else {})
