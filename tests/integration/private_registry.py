@@ -1,4 +1,4 @@
-"""Debian's `docker-registry` on a loopback port, with htpasswd authentication."""
+"""Debian's `docker-registry`, with htpasswd authentication."""
 
 import json
 import shutil
@@ -42,15 +42,16 @@ class PrivateRegistry:
 
 
 @contextmanager
-def run_private_registry(directory: Path) -> Iterator[PrivateRegistry]:
+def run_private_registry(directory: Path, address: str = "", data: Path | None = None) -> Iterator[PrivateRegistry]:
+    """Run a registry. Several that share `data` serve the same images."""
     if not shutil.which("docker-registry"):
         skip_missing("docker-registry")
     directory.mkdir()
-    address, log, users = find_free_address(), directory / "log", directory / "htpasswd"
+    address, log, users = address or find_free_address(), directory / "log", directory / "htpasswd"
     users.write_text(f"{USERNAME}:{_BCRYPT_HASH}\n")
     settings = {
         "version": "0.1",
-        "storage": {"filesystem": {"rootdirectory": str(directory / "data")}, "delete": {"enabled": True}},
+        "storage": {"filesystem": {"rootdirectory": str(data or directory / "data")}, "delete": {"enabled": True}},
         "http": {"addr": address},
         "auth": {"htpasswd": {"realm": "test", "path": str(users)}},
     }
@@ -58,7 +59,7 @@ def run_private_registry(directory: Path) -> Iterator[PrivateRegistry]:
 
     def is_up() -> bool:
         with suppress(httpx.TransportError):
-            return httpx.get(f"http://{address}/v2/").status_code == 401
+            return httpx.get(f"http://{address}/v2/", trust_env=False).status_code == 401
         return False
 
     argv = ["docker-registry", "serve", str(directory / "config.yaml")]

@@ -8,6 +8,7 @@ import docker
 import pytest
 
 from iarnet.builds.docker import DockerBuilder
+from iarnet.builds.pool import BuildEngine, BuilderPool
 from iarnet.docker_engine.client import connect_docker_engine
 from iarnet.errors import (
     IarnetError,
@@ -16,6 +17,7 @@ from iarnet.errors import (
     PrerequisiteMissing,
     ProviderError,
     ProviderRefused,
+    ProviderUnavailable,
 )
 from iarnet.providers.docker.images import ImageFetcher
 from iarnet.providers.kubernetes.images import ClusterImages
@@ -24,7 +26,7 @@ from iarnet.registries.credentials import RegistryCredentials, format_docker_con
 from iarnet.runtime.ssrf_guard import HostAllowlist
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.integration.private_registry import PASSWORD, PrivateRegistry, run_private_registry
-from tests.integration.test_builder import BASE, HOST, BuildFixture, engine, shop
+from tests.integration.test_builder import BASE, DOWNLOADER, HOST, NOW, BuildFixture, engine, shop
 
 __all__ = ["engine", "shop"]
 
@@ -207,3 +209,38 @@ async def test_a_wrong_credential_and_a_stopped_registry_name_the_next_step(
     with pytest.raises(ProviderError, match="unreachable") as stopped:
         await images.ensure(image, builder, architecture)
     assert stopped.value.retryable
+
+
+async def test_the_pool_builds_on_an_engine_of_the_architecture_and_survives_its_outage(
+    shop: BuildFixture, registry: PrivateRegistry, credentials: RegistryCredentials, architecture: str, tmp_path: Path
+) -> None:
+    stopped = f"unix://{tmp_path}/stopped.sock"
+    engines = [BuildEngine("idle", stopped, architecture, is_active=False), BuildEngine("box", HOST, architecture)]
+
+    async def list_engines() -> list[BuildEngine]:
+        return engines
+
+    pool = BuilderPool(
+        lambda address: DockerBuilder(
+            address, shop.sources, DOWNLOADER, clock=lambda: NOW, credentials=credentials.find
+        ),
+        list_engines,
+    )
+    pool.use_local_engine(BuildEngine("local", stopped, "s390x"))
+    shop.write_file("Dockerfile", f"FROM {BASE}\nCOPY Dockerfile /\n")
+    request, lines = await shop.request(shop.builder()), list[str]()
+    await pool.build(request.model_copy(update={"architectures": (architecture,)}), lines.append)
+    assert lines[0] == "Building on provider box"
+    images, source = create_images(credentials, registry.address), pool.for_architecture(architecture)
+    await images.ensure(request.image, source, architecture)
+    await images.ensure(BASE, shop.builder(credentials=credentials.find), architecture)
+    base = await images.resolve(shop.app, BASE, architecture)
+
+    engines.pop()
+    # A provider must not conclude that it should pull a built image.
+    with pytest.raises(ProviderUnavailable):
+        await source.has_image(request.image)
+    for image in (request.image, BASE):
+        await images.check(shop.app, image, source, architecture)
+        await images.ensure(image, source, architecture)
+    assert (await images.resolve(shop.app, BASE, architecture)).reference == base.reference

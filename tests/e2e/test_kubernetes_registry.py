@@ -1,0 +1,89 @@
+"""A node without an engine builds on a provider, and a real cluster pulls from a registry that requires a login."""
+
+import base64
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from iarnet.providers.base import LOCAL_CLUSTER_ID
+from tests.contract.docker_engine import IMAGE
+from tests.e2e.harness import NodeProcess
+from tests.e2e.kubernetes_node import list_objects, run_cluster_node
+from tests.e2e.repository import repository
+from tests.integration.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
+from tests.kubernetes_cluster import KubernetesCluster
+
+pytestmark = [pytest.mark.e2e, pytest.mark.docker, pytest.mark.slow]
+
+APP = "pushed"
+DOCKERFILE = f"""FROM {IMAGE}
+RUN echo first > /version
+CMD ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]
+"""
+
+
+@pytest.fixture
+def registry(tmp_path: Path, kube: KubernetesCluster) -> Iterator[PrivateRegistry]:
+    """A registry at the same loopback address on this machine and on the cluster's nodes, so it needs no TLS."""
+    with run_private_registry(tmp_path / "registry", data=tmp_path / "images") as local:
+        port, namespace = local.address.partition(":")[2], kube.create_namespace()
+        relay = ["nc", "-ll", "-p", port, "-e", "nc", kube.machine_address, port]
+        pod = {
+            "hostNetwork": True,
+            "terminationGracePeriodSeconds": 0,
+            "containers": [{"name": "relay", "image": kube.push_image(IMAGE), "command": relay}],
+        }
+        labels = {"app": "relay"}
+        kube.apply(
+            {
+                "apiVersion": "apps/v1",
+                "kind": "DaemonSet",
+                "metadata": {"name": "relay", "namespace": namespace},
+                "spec": {
+                    "selector": {"matchLabels": labels},
+                    "template": {"metadata": {"labels": labels}, "spec": pod},
+                },
+            }
+        )
+        with run_private_registry(tmp_path / "for-nodes", f"{kube.machine_address}:{port}", tmp_path / "images"):
+            kube.kubectl("rollout", "status", "daemonset/relay", f"--namespace={namespace}", "--timeout=200s")
+            yield local
+
+
+def read_version(node: NodeProcess) -> str:
+    return node.ok("exec", APP, "web", "cat", "/version").out.strip()
+
+
+def test_deploys_from_source_and_rolls_back_without_the_builder(
+    tmp_path: Path, kube: KubernetesCluster, registry: PrivateRegistry, docker_url: str
+) -> None:
+    source = repository(tmp_path / APP, Dockerfile=DOCKERFILE)
+    with run_cluster_node(tmp_path / "node", kube, IARNET_KUBERNETES__REGISTRY=f"{registry.address}/team") as node:
+        node.ok("import", source.url, "--name", APP)
+        assert f"iarnet registries login {registry.address}" in node.cli("plan", APP).err
+        login = {"username": USERNAME, "password": PASSWORD}
+        path = f"/api/v1/registries/{registry.address}"
+        assert node.api("PUT", path, login | {"password": "wrong password"}).status_code == 400
+        node.api("PUT", path, login).raise_for_status()
+        assert node.api("GET", "/api/v1/secrets").json()["names"] == []
+        assert "this node has no Docker engine" in node.cli("plan", APP).err
+
+        node.ok("providers", "add", "builder", docker_url, "--config-value", "gateway=false")
+        node.ok("deploy", APP, "--set", f"web.placement.provider={LOCAL_CLUSTER_ID}")
+        [pod] = list_objects(kube, node, APP, "pods")
+        assert pod["spec"]["containers"][0]["image"].startswith(f"{registry.address}/team/iarnet-{APP}@sha256:")
+        assert read_version(node) == "first"
+
+        source.replace("Dockerfile", "first", "second").commit()
+        node.ok("deploy", APP)
+        assert read_version(node) == "second"
+        node.ok("providers", "rm", "builder", "--yes")
+        node.ok("rollback", APP)
+        assert read_version(node) == "first"
+
+        node.ok("providers", "add", "builder", docker_url, "--config-value", "gateway=false")
+        node.ok("delete", APP, "--yes")
+        forms = (PASSWORD.encode(), base64.b64encode(f"{USERNAME}:{PASSWORD}".encode()))
+        files = [node.log, *(file for file in node.data.rglob("*") if file.is_file())]
+        assert [file for file in files if any(form in file.read_bytes() for form in forms)] == []
