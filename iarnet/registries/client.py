@@ -40,6 +40,7 @@ _MANIFEST_TYPES = (
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _CHALLENGE_PARAMETER = re.compile(r'(\w+)="([^"]*)"')
 _DOCKER_HUB_API = "registry-1.docker.io"
+_UNTRUSTED_CERTIFICATE = "CERTIFICATE_VERIFY_FAILED"
 _MAX_BODY_BYTES = 4 << 20
 _MAX_REDIRECTS = 5
 _REQUEST_TIMEOUT_S = 10.0
@@ -192,9 +193,9 @@ class _Session:
     async def _get_from_registry(self, path: str) -> _Response:
         try:
             return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)
-        except httpx.ConnectError:
+        except httpx.ConnectError as error:
             # As in Docker, an insecure registry is tried with TLS first.
-            if self._base.scheme == "http" or not self._may_use_http(self._base):
+            if self._base.scheme == "http" or _UNTRUSTED_CERTIFICATE in str(error) or not self._may_use_http(self._base):
                 raise
         self._base = self._base.copy_with(scheme="http")
         return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)
@@ -300,7 +301,7 @@ def _is_loopback(host: str) -> bool:
 
 def _unreachable_error(registry: str, reason: str) -> ProviderError:
     hint = "Check that the registry is running, and that this node can reach it."
-    if "CERTIFICATE_VERIFY_FAILED" in reason:
+    if _UNTRUSTED_CERTIFICATE in reason:
         hint = "Set builds.registry_ca_bundle to the certificate of the registry's CA."
     elif "SSL" in reason:
         hint = f"If the registry has no TLS, add {registry} to builds.insecure_registries."
