@@ -195,7 +195,11 @@ class _Session:
             return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)
         except httpx.ConnectError as error:
             # As in Docker, an insecure registry is tried with TLS first.
-            if self._base.scheme == "http" or _UNTRUSTED_CERTIFICATE in str(error) or not self._may_use_http(self._base):
+            if (
+                self._base.scheme == "http"
+                or _UNTRUSTED_CERTIFICATE in str(error)
+                or not self._may_use_http(self._base)
+            ):
                 raise
         self._base = self._base.copy_with(scheme="http")
         return await self._follow(httpx.URL(f"{self._base}{path}"), self._authorization)

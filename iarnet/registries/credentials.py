@@ -12,9 +12,7 @@ from urllib.parse import quote, unquote
 
 from iarnet.errors import NotFound
 from iarnet.models.registry import RegistryCredential, parse_image_reference
-from iarnet.secrets.base import SecretStore
-
-_PREFIX = "@registries"
+from iarnet.secrets.base import REGISTRY_SECRET_PREFIX, SecretStore
 
 
 class RegistryCredentials:
@@ -26,10 +24,10 @@ class RegistryCredentials:
 
     async def save(self, credential: RegistryCredential) -> None:
         """Store a credential, replacing the registry's previous one."""
-        name = f"{_PREFIX}/{credential.registry}/{quote(credential.username, safe='')}"
+        name = f"{REGISTRY_SECRET_PREFIX}/{credential.registry}/{quote(credential.username, safe='')}"
         async with self._lock:
             await self._secrets.put(name, credential.password)
-            for other in await self._secrets.names(f"{_PREFIX}/{credential.registry}"):
+            for other in await self._secrets.names(f"{REGISTRY_SECRET_PREFIX}/{credential.registry}"):
                 if other != name:
                     await self._secrets.delete(other)
 
@@ -39,17 +37,17 @@ class RegistryCredentials:
             if registry not in await self.list_usernames():
                 hint = "List the stored credentials with `iarnet registries ls`."
                 raise NotFound(f"No credential is stored for {registry}.", where=registry, hint=hint)
-            await self._secrets.delete(f"{_PREFIX}/{registry}")
+            await self._secrets.delete(f"{REGISTRY_SECRET_PREFIX}/{registry}")
 
     async def list_usernames(self) -> dict[str, str]:
         """Return the username for each registry that has a credential."""
-        names = (name.split("/") for name in await self._secrets.names(_PREFIX))
+        names = (name.split("/") for name in await self._secrets.names(REGISTRY_SECRET_PREFIX))
         return {registry: unquote(username) for _, registry, username in names}
 
     async def find(self, image: str) -> RegistryCredential | None:
         """Return the credential of exactly the host and port that an image name refers to, if there is one."""
         registry = parse_image_reference(image).registry
-        for name in await self._secrets.names(f"{_PREFIX}/{registry}"):
+        for name in await self._secrets.names(f"{REGISTRY_SECRET_PREFIX}/{registry}"):
             with suppress(NotFound):  # replaced or deleted just now
                 return RegistryCredential(registry, unquote(name.rpartition("/")[2]), await self._secrets.get(name))
         return None
@@ -57,7 +55,7 @@ class RegistryCredentials:
 
 def is_registry_secret(name: str) -> bool:
     """Return whether a stored secret is the password of a registry."""
-    return name.startswith(f"{_PREFIX}/")
+    return name.startswith(f"{REGISTRY_SECRET_PREFIX}/")
 
 
 def encode_basic_auth(credential: RegistryCredential) -> str:

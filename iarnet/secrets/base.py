@@ -6,7 +6,8 @@ from typing import Protocol
 from iarnet.models.component import EnvVar
 from iarnet.models.variables import SECRET_REFERENCE, variable_secret_prefix
 
-_RESERVED_PREFIXES = frozenset({"acme", "apps", "authority", "credentials", "leases", "tls"})
+REGISTRY_SECRET_PREFIX = "@registries"
+_RESERVED_PREFIXES = frozenset({REGISTRY_SECRET_PREFIX, "acme", "apps", "authority", "credentials", "leases", "tls"})
 
 
 def is_reserved_secret(name: str, app: str) -> bool:

@@ -1,6 +1,7 @@
 """A node without an engine builds on a provider, and a real cluster pulls from a registry that requires a login."""
 
 import base64
+import json
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -24,30 +25,29 @@ CMD ["sh", "-c", "trap exit TERM; sleep 1000 & wait"]
 
 
 @pytest.fixture
-def registry(tmp_path: Path, kube: KubernetesCluster) -> Iterator[PrivateRegistry]:
-    """A registry at the same loopback address on this machine and on the cluster's nodes, so it needs no TLS."""
+def first_node(kube: KubernetesCluster) -> dict[str, str]:
+    """The selector of the cluster node that can reach this machine."""
+    nodes = kube.get("nodes")["items"]
+    [node] = [n for n in nodes if any(each["address"] == kube.node_address for each in n["status"]["addresses"])]
+    return {"kubernetes.io/hostname": node["metadata"]["name"]}
+
+
+@pytest.fixture
+def registry(tmp_path: Path, kube: KubernetesCluster, first_node: dict[str, str]) -> Iterator[PrivateRegistry]:
+    """A registry at the same loopback address on this machine and on the first node, so it needs no TLS."""
     with run_private_registry(tmp_path / "registry", data=tmp_path / "images") as local:
         port, namespace = local.address.partition(":")[2], kube.create_namespace()
         relay = ["nc", "-ll", "-p", port, "-e", "nc", kube.machine_address, port]
-        pod = {
+        spec = {
             "hostNetwork": True,
+            "nodeSelector": first_node,
             "terminationGracePeriodSeconds": 0,
             "containers": [{"name": "relay", "image": kube.push_image(IMAGE), "command": relay}],
         }
-        labels = {"app": "relay"}
-        kube.apply(
-            {
-                "apiVersion": "apps/v1",
-                "kind": "DaemonSet",
-                "metadata": {"name": "relay", "namespace": namespace},
-                "spec": {
-                    "selector": {"matchLabels": labels},
-                    "template": {"metadata": {"labels": labels}, "spec": pod},
-                },
-            }
-        )
+        metadata = {"name": "relay", "namespace": namespace}
+        kube.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
         with run_private_registry(tmp_path / "for-nodes", f"{kube.machine_address}:{port}", tmp_path / "images"):
-            kube.kubectl("rollout", "status", "daemonset/relay", f"--namespace={namespace}", "--timeout=200s")
+            kube.kubectl("wait", "--for=condition=Ready", "pod/relay", f"--namespace={namespace}", "--timeout=200s")
             yield local
 
 
@@ -56,10 +56,14 @@ def read_version(node: NodeProcess) -> str:
 
 
 def test_deploys_from_source_and_rolls_back_without_the_builder(
-    tmp_path: Path, kube: KubernetesCluster, registry: PrivateRegistry, docker_url: str
+    tmp_path: Path, kube: KubernetesCluster, registry: PrivateRegistry, first_node: dict[str, str], docker_url: str
 ) -> None:
     source = repository(tmp_path / APP, Dockerfile=DOCKERFILE)
-    with run_cluster_node(tmp_path / "node", kube, IARNET_KUBERNETES__REGISTRY=f"{registry.address}/team") as node:
+    settings = {
+        "IARNET_KUBERNETES__REGISTRY": f"{registry.address}/team",
+        "IARNET_KUBERNETES__NODE_SELECTOR": json.dumps(first_node),
+    }
+    with run_cluster_node(tmp_path / "node", kube, **settings) as node:
         node.ok("import", source.url, "--name", APP)
         assert f"iarnet registries login {registry.address}" in node.cli("plan", APP).err
         login = {"username": USERNAME, "password": PASSWORD}

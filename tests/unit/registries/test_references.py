@@ -12,6 +12,7 @@ from iarnet.models.registry import (
     validate_registry_prefix,
 )
 from iarnet.registries.credentials import RegistryCredentials
+from iarnet.secrets.base import is_reserved_secret
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 
 
@@ -58,5 +59,6 @@ async def test_a_credential_is_found_only_for_its_host_and_port() -> None:
     assert secrets.redact(f"{private} first-password").count("***") == 1
 
     for name in await secrets.names():
+        assert is_reserved_secret(name, "shop")
         with pytest.raises(ValidationError):
             TypeAdapter(SecretName).validate_python(name)
