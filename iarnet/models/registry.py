@@ -56,7 +56,7 @@ class RegistryCredential:
 
 @dataclass(frozen=True)
 class ImageDescription:
-    """What an engine or a registry knows about an image.
+    """The properties of an image, according to an engine or a registry.
 
     Attributes:
         id: The digest of its configuration.

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from iarnet.providers.base import LOCAL_CLUSTER_ID
+from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.contract.docker_engine import IMAGE
-from tests.e2e.harness import NodeProcess
-from tests.e2e.kubernetes_node import list_objects, run_cluster_node
+from tests.e2e.harness import NodeProcess, run_node
 from tests.e2e.repository import repository
 from tests.integration.private_registry import PASSWORD, USERNAME, PrivateRegistry, run_private_registry
 from tests.kubernetes_cluster import KubernetesCluster
@@ -60,10 +60,16 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
 ) -> None:
     source = repository(tmp_path / APP, Dockerfile=DOCKERFILE)
     settings = {
+        "IARNET_DOCKER__HOST": "none",
+        "IARNET_KUBERNETES__KUBECONFIG": str(kube.kubeconfig),
+        "IARNET_KUBERNETES__NAMESPACE_PER_APP": "true",
+        "IARNET_BUILDS__REGISTRY": kube.registry,
         "IARNET_KUBERNETES__REGISTRY": f"{registry.address}/team",
         "IARNET_KUBERNETES__NODE_SELECTOR": json.dumps(first_node),
     }
-    with run_cluster_node(tmp_path / "node", kube, **settings) as node:
+    with run_node(tmp_path / "node", docker_url, **settings) as node:
+        owned = f"--selector={OWNER_LABEL}={node.owner}"
+        kube.delete_later("namespace", owned)
         node.ok("import", source.url, "--name", APP)
         assert f"iarnet registries login {registry.address}" in node.cli("plan", APP).err
         login = {"username": USERNAME, "password": PASSWORD}
@@ -75,7 +81,7 @@ def test_deploys_from_source_and_rolls_back_without_the_builder(
 
         node.ok("providers", "add", "builder", docker_url, "--config-value", "gateway=false")
         node.ok("deploy", APP, "--set", f"web.placement.provider={LOCAL_CLUSTER_ID}")
-        [pod] = list_objects(kube, node, APP, "pods")
+        [pod] = kube.get("pods", "--all-namespaces", owned)["items"]
         assert pod["spec"]["containers"][0]["image"].startswith(f"{registry.address}/team/iarnet-{APP}@sha256:")
         assert read_version(node) == "first"
 

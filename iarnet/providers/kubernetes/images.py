@@ -35,7 +35,7 @@ _ANSWER_TTL_S, _FAILURE_TTL_S = 600.0, 30.0
 
 @dataclass(frozen=True)
 class PodImage:
-    """What a pod template needs to run an image.
+    """An image as a pod template refers to it.
 
     Attributes:
         reference: The container's `image`; by digest if this node has pushed it.

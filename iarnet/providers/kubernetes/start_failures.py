@@ -204,7 +204,10 @@ def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
     if detail.get("reason") in _PULL_REASONS and "QPS exceeded" not in detail.get("message", ""):
         problem = f"cannot pull its image {workload.identity.image}: {format_reason(detail)}"
         hint = "Check the image's name, that the nodes can reach its registry, and the registry's credentials."
-        return _Problem(_build_error(ImageUnavailable, workload, problem, hint))
+        # A kubelet that has not received the pull secret yet pulls without it, and tries again after 10 s.
+        may_lack_secret = pod["spec"].get("imagePullSecrets") and "not found" not in detail.get("message", "")
+        settle_s = _PROVISIONING_SETTLE_S if may_lack_secret else 0.0
+        return _Problem(_build_error(ImageUnavailable, workload, problem, hint), settle_s)
     if detail.get("reason") in _CONTAINER_REASONS:
         hint = "Check the start command, and that the image contains the executable."
         # The kubelet may not have received the Secret yet.
