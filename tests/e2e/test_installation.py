@@ -44,7 +44,7 @@ components:
     command: sh -c "mkdir -p /tmp/www; wget -O /tmp/www/index.html http://back:8080/
       && exec httpd -f -p 8080 -h /tmp/www"
     ports: [8080]
-    depends_on: [back]
+    needs: [back]
     health: {{path: /}}
     resources: {{memory: 32Mi}}
 """
