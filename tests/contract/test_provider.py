@@ -462,7 +462,8 @@ async def test_restart_is_in_place(harness: ProviderHarness) -> None:
     first = await harness.provider.deploy(instance_spec(harness))
     again = await harness.provider.restart(first.name)
     assert (again.id, again.state, again.spec_hash) == (first.id, "running", first.spec_hash)
-    assert again.started_at > first.started_at
+    # Kubernetes reports whole seconds, but its new pod has another address.
+    assert again.started_at > first.started_at or again.address not in (None, first.address)
     await harness.exit_instance(first.name, 1)
     assert (await harness.provider.restart(first.name)).state == "running"
 
