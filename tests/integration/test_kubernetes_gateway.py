@@ -71,9 +71,8 @@ class Rig:
 
     async def fetch(self, instance: Instance, host: str) -> str:
         """Request a page from within an instance, until the cluster has routed the name."""
-        script = (
-            f"for i in $(seq 60); do timeout 5 wget -qO- http://{host}:8080 2>/dev/null && exit; sleep 1; done; exit 1"
-        )
+        request = f"timeout 5 wget -qO- http://{host}:8080 2>/dev/null"
+        script = f"for i in $(seq 60); do {request} && exit; sleep 1; done; exit 1"
         return (await self.harness.run(instance.name, "sh", "-c", script)).strip()
 
     async def list(self, kind: Kind) -> list[Object]:
