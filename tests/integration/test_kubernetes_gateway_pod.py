@@ -13,7 +13,7 @@ import pytest
 from iarnet.config.kubernetes import KubernetesOptions
 from iarnet.docker_engine.client import DockerEngineClient
 from iarnet.docker_engine.connection import DockerEngineConnection
-from iarnet.errors import ProviderRefused
+from iarnet.errors import ProviderError, ProviderRefused
 from iarnet.gateway.envoy.process.local import find_envoy_binary
 from iarnet.gateway.tunnels.pods import PodTunnels
 from iarnet.models.app_traffic import AppTraffic
@@ -47,7 +47,7 @@ PORTS = (WEB, API, DB, DNS)
 
 @dataclass
 class Bridge:
-    """A cluster whose namespace enforces the `restricted` policy on gateway pods, and a host with a gateway."""
+    """A namespace in the cluster, and a host with a gateway."""
 
     kube: KubernetesCluster
     cluster: Cluster
@@ -58,8 +58,10 @@ class Bridge:
     def namespace(self) -> str:
         return self.cluster.options.namespace
 
-    def create_tunnels(self, image: str = "") -> PodTunnels:
+    def create_tunnels(self, image: str = "", *, has_registry: bool = True) -> PodTunnels:
         async def ensure_image(_: str) -> PodImage:
+            if not has_registry:
+                raise ProviderError("The registry is unreachable.")
             return PodImage(image or self.image)
 
         return PodTunnels("cluster", ClusterGatewayPods(self.cluster, ensure_image))
@@ -177,8 +179,8 @@ async def test_pod_carries_traffic_both_ways_until_its_participant_is_removed(br
     [load] = await tunnels.list_imported_loads("shop", "db", traffic)
     assert (load.instance, load.healthy, load.requests) == ("db-0", True, 1)
 
-    # A restarted node adopts the pod and its key, and a change leaves other connections open.
-    tunnels = bridge.create_tunnels()
+    # A restarted node adopts the pod and its key, even without a registry, and a change closes no connection.
+    tunnels = bridge.create_tunnels(has_registry=False)
     assert (await describe_app("shop", tunnels, site)).tunnels == app.tunnels
     await tunnels.apply("shop", traffic.model_copy(update={"imported": traffic.imported[1:]}))
     assert "503" in await bridge.get(ip, ports["api"])

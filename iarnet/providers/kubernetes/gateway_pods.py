@@ -5,6 +5,8 @@ from base64 import b64decode
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 
+import structlog
+
 from iarnet.errors import IarnetError, NotFound, ProviderError, ProviderRefused
 from iarnet.models.app_traffic import AppTraffic
 from iarnet.models.gateway_pod import TUNNEL_PORT, assign_listener_ports
@@ -35,6 +37,8 @@ $head =~ m{^HTTP/1.1 200} or die $head;
 if ($head !~ /^transfer-encoding: chunked/mi) { print <$socket>; exit }
 while (my $size = hex(<$socket> =~ s/\s+$//r)) { read $socket, my $chunk, $size; print $chunk; <$socket> }
 """
+
+log = structlog.get_logger(__name__)
 
 
 class ClusterGatewayPods:
@@ -81,7 +85,14 @@ class ClusterGatewayPods:
             ProviderError: It was not ready in time.
         """
         cluster, manifests = self._cluster, self._describe(app)
-        image = await self._ensure_image(app)
+        try:
+            image = await self._ensure_image(app)
+        except IarnetError as error:
+            # An outage of the registry must not keep a running pod from getting its configuration.
+            if not (any(map(_is_ready, await self._list_pods(app))) and await self.list_hosts(app)):
+                raise
+            log.warning("gateway image unavailable; keeping the running pod", app=app, problem=error.message)
+            return
         if await self._get(kinds.NETWORK_POLICY, app) is None:  # first, so that the pod is never unprotected
             await cluster.apply_owned(manifests.build_network_policy({}))
         if image.docker_config:
