@@ -65,7 +65,7 @@ def forward_loopback_port(host: Host, port: int) -> Iterator[None]:
 
 @dataclass
 class Network:
-    """A controller whose provider `k8s` has only the documented permissions, and its peer."""
+    """A controller whose provider `k8s` has only the documented permissions, and a node that has not joined yet."""
 
     controller: ClusterNode
     peer: ClusterNode
@@ -106,9 +106,8 @@ def network(kubernetes_cluster: KubernetesCluster, tmp_path_factory: pytest.Temp
         peer = cluster.add_node_with_engine(IARNET_SHARING__IMAGES=IMAGE)
         stack.enter_context(link_hosts(kube, controller.host, peer.host))
         stack.enter_context(forward_loopback_port(controller.host, int(kube.registry.rpartition(":")[2])))
-        start_network(controller, peer)
+        start_network(controller)
         controller.ok("providers", "add", "k8s", "--kubeconfig", str(account.kubeconfig))
-        until(lambda: peer.name in controller.ok("providers").out, "the peer's provider is listed")
         yield Network(controller, peer, kube, namespace)
 
 
@@ -116,6 +115,9 @@ def test_application_on_docker_kubernetes_and_a_peer_outlives_its_pods_and_nodes
     network: Network, tmp_path: Path
 ) -> None:
     app, controller, peer = "threefold", network.controller, network.peer
+    start_nodes(peer)
+    peer.ok("network", "join", controller.create_token(), "--timeout", "60s")
+    until(lambda: peer.name in controller.ok("providers").out, "the peer's provider is listed")
     # All use port 8080, so only their names tell them apart.
     web = server("web", proxy_to("api"), env="{VERSION: Web}", needs="[api]", placement="{provider: local-docker}")
     api = server(
