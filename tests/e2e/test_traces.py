@@ -90,7 +90,7 @@ LOST = "iarnet-traced-one-r1-0"
 def in_memory() -> None:
     """Run a node with the `memory` provider until SIGTERM. SIGUSR1 removes an instance."""
     environ = dict(os.environ)
-    settings = node_mode.resolve_node_mode(load_settings(None, environ, {}).settings, environ)
+    settings = node_mode.resolve_node_mode(load_settings(None, environ, {}).settings, node_mode.NodeEnvironment())
 
     async def run_until_stopped() -> None:
         stop, provider = asyncio.Event(), MemoryProvider(home=settings.node_name)

@@ -128,7 +128,7 @@ class TrustedKubeconfig:
         name = (await asyncio.to_thread(self.read_context)).name
         try:
             async with asyncio.timeout(_PLUGIN_TIMEOUT_S):
-                await load_kube_config(str(self.path), name, configuration, persist_config=False)
+                await load_kube_config(str(self.path), name, configuration, persist_config=False)  # type: ignore[no-untyped-call]
         except Exception as error:  # the loader passes on whatever a field or a plugin causes
             raise ProviderUnavailable(
                 f"Cannot load the credentials in {self.path}: {str(error) or type(error).__name__}",
@@ -203,7 +203,7 @@ async def _refresh_periodically(
             due = time.monotonic() + interval_s
 
     await refresh(configuration)
-    configuration.refresh_api_key_hook = refresh
+    configuration.refresh_api_key_hook = refresh  # type: ignore[assignment]
     return configuration
 
 
