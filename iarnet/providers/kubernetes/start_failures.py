@@ -192,7 +192,7 @@ async def _watch_causes(view: WorkloadView, workload: Workload) -> _Diagnosis:
 
 
 def _find_container_problem(workload: Workload, pod: Object) -> _Problem | None:
-    copying = next(iter(pod["status"].get("initContainerStatuses") or ()), {})
+    copying: Object = next(iter(pod["status"].get("initContainerStatuses") or ()), {})
     is_copying = copying.get("name") == COPY_CONTAINER_NAME and _read_detail(copying).get("exitCode") != 0
     detail = _read_detail(copying if is_copying else workload.container)
     if is_copying and (detail.get("exitCode") or detail.get("reason") == "RunContainerError"):
