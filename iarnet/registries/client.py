@@ -104,11 +104,11 @@ class RegistryClient:
     async def _connect(
         self, registry: str, credential: RegistryCredential | None, *, trusted: bool
     ) -> AsyncIterator["_Session"]:
-        self._tls = self._tls or await asyncio.to_thread(self._create_tls_context)
+        tls = self._tls = self._tls or await asyncio.to_thread(self._create_tls_context)
         try:
             async with (
                 asyncio.timeout(_TIMEOUT_S),
-                httpx.AsyncClient(verify=self._tls, timeout=_REQUEST_TIMEOUT_S, trust_env=False) as http,
+                httpx.AsyncClient(verify=tls, timeout=_REQUEST_TIMEOUT_S, trust_env=False) as http,
             ):
                 yield _Session(http, registry, credential, self._insecure, None if trusted else self.allowlist)
         except (httpx.HTTPError, TimeoutError, SourceError) as error:
