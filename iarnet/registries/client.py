@@ -104,7 +104,8 @@ class RegistryClient:
     async def _connect(
         self, registry: str, credential: RegistryCredential | None, *, trusted: bool
     ) -> AsyncIterator["_Session"]:
-        tls = self._tls = self._tls or await asyncio.to_thread(self._create_tls_context)
+        tls: ssl.SSLContext = self._tls or await asyncio.to_thread(self._create_tls_context)
+        self._tls = tls
         try:
             async with (
                 asyncio.timeout(_TIMEOUT_S),
