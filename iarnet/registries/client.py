@@ -104,8 +104,7 @@ class RegistryClient:
     async def _connect(
         self, registry: str, credential: RegistryCredential | None, *, trusted: bool
     ) -> AsyncIterator["_Session"]:
-        tls: ssl.SSLContext = self._tls or await asyncio.to_thread(self._create_tls_context)
-        self._tls = tls
+        tls = await asyncio.to_thread(self._load_tls_context)
         try:
             async with (
                 asyncio.timeout(_TIMEOUT_S),
@@ -121,11 +120,13 @@ class RegistryClient:
                 hint="Check the registry's host and port.",
             ) from error
 
-    def _create_tls_context(self) -> ssl.SSLContext:
-        context = ssl.create_default_context()
-        if self._ca_bundle:
-            context.load_verify_locations(self._ca_bundle)
-        return context
+    def _load_tls_context(self) -> ssl.SSLContext:
+        if self._tls is None:
+            context = ssl.create_default_context()
+            if self._ca_bundle:
+                context.load_verify_locations(self._ca_bundle)
+            self._tls = context
+        return self._tls
 
 
 @dataclass(frozen=True)
