@@ -6,9 +6,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import httpx
+
 from iarnet.providers.kubernetes.names import APP_LABEL, COMPONENT_LABEL, OWNER_LABEL
 from tests.contract.docker_engine import IMAGE, engine_url
-from tests.e2e.harness import NodeProcess, run_node
+from tests.e2e.harness import HTTP, NodeProcess, run_node, until
 from tests.kubernetes_cluster import KubernetesCluster
 
 CONTROLLERS = "deployments,statefulsets,jobs"
@@ -32,6 +34,18 @@ def run_cluster_node(directory: Path, cluster: KubernetesCluster, **settings: st
     with run_node(directory, engine_url(), **(defaults | settings)) as node:
         cluster.delete_later("namespace", f"--selector={OWNER_LABEL}={node.owner}")
         yield node
+
+
+def get_when_routed(url: str) -> httpx.Response:
+    """Return the first response from a node port. kube-proxy routes it only some time after a pod is ready."""
+
+    def try_request() -> list[httpx.Response]:
+        try:
+            return [HTTP.get(url)]
+        except httpx.ConnectError:
+            return []
+
+    return until(try_request, f"{url} accepts connections")[0]
 
 
 def list_objects(cluster: KubernetesCluster, node: NodeProcess, app: str, kinds: str = ALL_KINDS) -> list[Any]:

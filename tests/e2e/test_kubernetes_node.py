@@ -8,8 +8,8 @@ import pytest
 
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL
 from tests.e2e.busybox import application, server
-from tests.e2e.harness import HTTP, NodeProcess, until
-from tests.e2e.kubernetes_node import count_objects, list_objects, run_cluster_node
+from tests.e2e.harness import NodeProcess, until
+from tests.e2e.kubernetes_node import count_objects, get_when_routed, list_objects, run_cluster_node
 from tests.e2e.load import generate_load
 from tests.kubernetes_cluster import KubernetesCluster, run_private_cluster
 
@@ -29,7 +29,7 @@ def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: P
     app = "in-cluster"
     with run_cluster_node(tmp_path / "node", kube) as node:
         node.ok("deploy", application(tmp_path / app, server(**STOPS_AT_ONCE)).url, "--name", app)
-        assert HTTP.get(node.address(app)).text == "ok\n"
+        assert get_when_routed(node.address(app)).text == "ok\n"
         assert count_objects(kube, node, app, "deployments,pods") == {("Deployment", "web"): 1, ("Pod", "web"): 1}
         node.ok("delete", app, "--yes", "--delete-data")
         assert not count_objects(kube, node, app, "deployments,pods,services")
@@ -51,6 +51,7 @@ def test_application_survives_pod_deletion_and_drain_without_its_node(
             node.instances(app),
         )
         assert url.port
+        get_when_routed(str(url))
         assert node.down() == 0
 
         (deleted,) = find_ready_pods(cluster, node, app, "single")
@@ -65,7 +66,7 @@ def test_application_survives_pod_deletion_and_drain_without_its_node(
         assert load.failures == [], "the disruption budget keeps one replica ready"
         until(lambda: find_ready_pods(cluster, node, app, "single"), "the component without replicas is ready")
         assert {pod["spec"]["nodeName"] for pod in list_objects(cluster, node, app, "pods")} == {"node-2"}
-        until(lambda: is_responding(single_url), "it responds at the same address")
+        assert get_when_routed(single_url).is_success
 
         pods = find_ready_pods(cluster, node, app, "web")
         node.up()
@@ -83,10 +84,3 @@ def find_ready_pods(cluster: KubernetesCluster, node: NodeProcess, app: str, com
         and "deletionTimestamp" not in pod["metadata"]
         and ("Ready", "True") in [(each["type"], each["status"]) for each in pod["status"].get("conditions", ())]
     }
-
-
-def is_responding(url: str) -> bool:
-    try:
-        return HTTP.get(url, timeout=5).is_success
-    except httpx.TransportError:
-        return False
