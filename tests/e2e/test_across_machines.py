@@ -286,7 +286,14 @@ def list_objects(node: ClusterNode, app: str, *kinds: str) -> list[str]:
 
 def delete(nodes: Nodes, app: str, controller: ClusterNode | None = None) -> None:
     """Delete an application, and check that no engine has anything left of it."""
-    (controller or nodes.node1).ok("delete", app, "--yes", "--delete-data")
+
+    def try_delete() -> bool:
+        done = (controller or nodes.node1).cli("delete", app, "--yes", "--delete-data")
+        # The loss and the return of a provider each start a change, which may follow the deployment that they hit.
+        assert done.code == 0 or "[ChangeInProgress]" in done.err, done.err
+        return done.code == 0
+
+    until(try_delete, "no automatic change holds the lock", 120)
     assert [list_objects(node, app, "container", "network", "volume") for node in nodes] == [[], [], []]
 
 

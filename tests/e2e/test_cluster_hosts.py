@@ -40,7 +40,7 @@ def test_application_returns_after_a_power_loss(tmp_path: Path) -> None:
         node, observer = cluster.add_node_with_engine(), cluster.add_node()
         start_nodes(node)
         node.ok("deploy", application(tmp_path / "outage", server()).url, "--name", "outage")
-        url = f"http://{node.host.ip}:{httpx.URL(node.address('site')).port}"
+        url = f"http://{node.host.ip}:{httpx.URL(node.address('outage')).port}"
         assert observer.get(url).text == "ok\n"
         processes = [psutil.Process(pid) for pid in node.host.list_processes()]
         processes += [child for process in processes for child in process.children(recursive=True)]
