@@ -54,6 +54,9 @@ spec:
           env:
             - {name: IARNET_DATA_DIR, value: /var/lib/iarnet/data}
             - {name: IARNET_RESPAWN, value: "false"}
+            # The address of published ports. With 11-capacity-rbac.yaml, remove it to prefer a node's external one.
+            - name: IARNET_KUBERNETES__NODE_ADDRESS
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
           ports:
             - {name: http, containerPort: 8083}
             - {name: grpc, containerPort: 50051}

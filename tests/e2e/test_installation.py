@@ -107,7 +107,7 @@ def deploy_with(program: Path, node: NodeProcess, app: str) -> None:
         subprocess.Popen([program, "up"], env=env, cwd=node.directory, stdout=log, stderr=log) as process,
     ):
         try:
-            until(lambda: process.poll() is not None or node.is_responding(), "the node is up", WAIT_S)
+            until(lambda: process.poll() is not None or node.is_responding, "the node is up", WAIT_S)
             assert process.poll() is None, node.tail()
             cli("deploy", repository(node.directory / app, iarnet_DOT_yaml=APP).url)
             assert fetch(find_url(cli, app)) == "back\n"
@@ -172,7 +172,7 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
     if (done := subprocess.run(setup, capture_output=True, text=True, check=False)).returncode:
         skip_missing(f"Docker Compose 5 ({done.stderr.strip()[-300:]})")
     (override := tmp_path / "override.yaml").write_text(json.dumps({"services": {"iarnet": {"image": image}}}))
-    variables = {"LOG_LEVEL": "debug", "API_PORT": "0", "DOCKER_SOCKET": docker_url.removeprefix("unix://")}
+    variables = {"LOG_LEVEL": "warning", "API_PORT": "0", "DOCKER_SOCKET": docker_url.removeprefix("unix://")}
 
     def compose(*words: str) -> str:
         program = Path(done.stdout.splitlines()[-1]) / "docker-compose"
@@ -182,7 +182,7 @@ def test_compose_file_honors_the_log_level(image: str, docker_url: str, node_nam
     try:
         compose("up", "--no-build", "--wait")
         assert fetch(f"http://{compose('port', 'iarnet', '8083').strip()}/api/health")
-        assert '"level": "debug"' in compose("logs")
+        assert '"level": "info"' not in compose("logs"), "the request is logged at the default level"
         until(
             lambda: "active" in compose("exec", "-T", "iarnet", "iarnet", "providers", "ls"), "the engine is active"
         )
@@ -228,7 +228,7 @@ class Installation:
         pods = json.loads(self.kubectl("get", "pods", "--field-selector=status.phase=Running", "-o=json"))["items"]
         labeled = [(pod["metadata"].get("labels", {}), pod["metadata"]["name"]) for pod in pods]
         found = [
-            (labels["app.kubernetes.io/component"], name)
+            (labels["iarnet.component"], name)
             for labels, name in labeled
             if labels.get("app.kubernetes.io/managed-by") == "iarnet"
         ]

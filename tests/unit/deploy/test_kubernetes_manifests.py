@@ -39,7 +39,7 @@ def test_chart_grants_exactly_the_used_permissions() -> None:
 def test_manifests_configure_a_valid_node(tmp_path: Path) -> None:
     (tmp_path / "config.yaml").write_text(MANIFESTS["ConfigMap"]["data"]["config.yaml"])
     [container] = MANIFESTS["Deployment"]["spec"]["template"]["spec"]["containers"]
-    environ = {variable["name"]: variable["value"] for variable in container["env"]}
+    environ = {variable["name"]: variable.get("value", "192.0.2.1") for variable in container["env"]}
     assert load_settings(None, environ, {}, cwd=tmp_path).settings.mode == "k8s"
 
 

@@ -57,6 +57,12 @@ spec:
             - {name: IARNET_RESPAWN, value: "false"}
             - name: IARNET_NODE_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- $address := dig "kubernetes" "node_address" "" .Values.config.settings }}
+            {{- if not (or .Values.rbac.clusterCapacity $address (eq .Values.config.mode "standalone")) }}
+            # Without the permission to read nodes, this is the only known address of a node port.
+            - name: IARNET_KUBERNETES__NODE_ADDRESS
+              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- end }}
             {{- if $external.existingSecret }}
             - {name: IARNET_TEMPORAL__ADDRESS, value: {{ $external.temporalAddress | quote }}}
             - {name: IARNET_SECRETS__KEY_FILE, value: /keys/secrets.key}
