@@ -4,6 +4,7 @@ import asyncio
 import subprocess
 import uuid
 from collections.abc import AsyncIterator
+from datetime import datetime
 from typing import Any
 
 import pytest
@@ -25,6 +26,7 @@ from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec, PortBinding
 from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.providers.kubernetes import kinds, launcher
+from iarnet.providers.kubernetes.cluster import get_condition
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.workloads import watch_workloads
@@ -295,6 +297,19 @@ async def test_crash_loop(harness: KubernetesHarness) -> None:
     with pytest.raises(InstanceExited, match=r"exited with code 3 .*CrashLoopBackOff") as error:
         await asyncio.wait_for(harness.provider.wait_ready(spec, "healthy"), CLUSTER_TIMEOUT_S)
     assert error.value.hint
+
+
+async def test_kubelet_decides_whether_an_instance_without_a_check_keeps_running(harness: KubernetesHarness) -> None:
+    steady = build_spec(harness, health=None)
+    crashing = build_spec(harness, "api", command=("sh", "-c", "exit 3"), health=None)
+    await asyncio.gather(*map(harness.provider.deploy, (steady, crashing)))
+    with pytest.raises(InstanceExited, match="exited with code 3"):
+        await harness.provider.wait_ready(crashing, "healthy")
+    started_at = (await harness.provider.wait_ready(steady, "healthy")).started_at
+    ready_at = datetime.fromisoformat(get_condition(await get_pod(harness, steady.name), "Ready")["lastTransitionTime"])
+    # Both times are the node's own, and load can only move them further apart.
+    assert started_at
+    assert (ready_at - started_at).total_seconds() >= 2
 
 
 async def test_exceeded_quota_for_each_kind_of_controller(harness: KubernetesHarness) -> None:

@@ -23,6 +23,8 @@ _HOST_TOPOLOGY = "kubernetes.io/hostname"
 _BURST_MILLIS = 1000
 # IARNet reports a slow start before the kubelet restarts the container for it.
 _STARTUP_MARGIN_S = 30
+# An instance without a health check is ready after running this long. A misconfigured one usually exits sooner.
+_MIN_UPTIME_S = 2
 # Any fixed group works: the kubelet gives the volumes to it, and adds the container's user to it.
 _VOLUME_GROUP = 10001
 # PostgreSQL and MySQL refuse a data directory that has the file system's `lost+found` in it.
@@ -200,8 +202,12 @@ def _build_pod_security(spec: InstanceSpec, *, has_claims: bool) -> Object:
 
 def _build_probes(spec: InstanceSpec, command: list[str]) -> Object:
     check = spec.health
-    if check is None or check.type == "none" or spec.kind == "job":
+    if spec.kind == "job":
         return {}
+    if check is None or check.type == "none":
+        # The kubelet reads the container's state again after this hook, before it reports the container as running.
+        # A timer in IARNet could instead expire while a busy kubelet has not reported an exit yet.
+        return {"lifecycle": {"postStart": {"sleep": {"seconds": _MIN_UPTIME_S}}}}
     probe = _build_probe_handler(spec, check, command) | {"timeoutSeconds": math.ceil(check.timeout_s)}
     periodic = probe | {"periodSeconds": math.ceil(check.interval_s), "failureThreshold": check.retries}
     startup = probe | {"periodSeconds": 1, "failureThreshold": math.ceil(check.start_period_s) + _STARTUP_MARGIN_S}

@@ -2,7 +2,6 @@
 
 import asyncio
 import time
-from contextlib import suppress
 
 from iarnet.errors import InstanceExited
 from iarnet.models.component import HealthCheck
@@ -21,8 +20,6 @@ from iarnet.providers.readiness import (
     build_timeout_error,
 )
 
-# An instance without a health check is ready after running this long. The kubelet notices an exit within a second.
-_MIN_UPTIME_S = 2.0
 _REQUEST_INTERVAL_S = 0.5
 
 
@@ -50,7 +47,7 @@ async def wait_until_ready(
                 if condition != "healthy":
                     return workload.instance
                 last = await prober.probe(workload, check)
-                if last.ready and (check.type != "none" or await _keeps_running(view, workload)):
+                if last.ready:
                     return workload.instance
                 erroring_since = (erroring_since or time.monotonic()) if last.server_error else 0.0
                 if erroring_since and time.monotonic() - erroring_since > SERVER_ERROR_TIMEOUT_S:
@@ -77,13 +74,3 @@ def _meets_condition(spec: InstanceSpec, workload: Workload, condition: Dependen
     if workload.is_job or not workload.is_started:
         raise build_exit_error(spec, instance, condition, instance.message)
     return False
-
-
-async def _keeps_running(view: WorkloadView, workload: Workload) -> bool:
-    def has_changed() -> bool:
-        current = view.get(workload.identity.name)
-        return current is None or not current.is_ready or current.run_id != workload.run_id
-
-    with suppress(TimeoutError):
-        return not await view.cluster.cache.wait_for(has_changed, timeout_s=_MIN_UPTIME_S)
-    return True
