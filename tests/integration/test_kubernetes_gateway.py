@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from iarnet.errors import GatewayRefused
-from iarnet.models.component import EnvVar
+from iarnet.models.component import EnvVar, HealthCheck
+from iarnet.models.container import ContainerOptions
 from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.source import GitSource
@@ -46,8 +47,8 @@ class Rig:
         await self.gateway.serve(app, id, [Service.model_validate({"port": 8080} | fixed | port) for port in ports])
         return await self.store.traffic.list_services(app)
 
-    async def start(self, component: str, replica: int = 0, **fields: Any) -> Instance:
-        """Start a web server, and admit it."""
+    async def start(self, component: str, replica: int = 0, *, admit: bool = True, **fields: Any) -> Instance:
+        """Start a web server, and wait until it is healthy."""
         harness = self.harness
         spec = InstanceSpec(
             name=f"iarnet-{harness.app}-{component}-r1-{replica}",
@@ -66,7 +67,8 @@ class Rig:
         await self.store.instances.record_intent(spec, harness.provider.info.id)
         await harness.provider.deploy(spec)
         instance = await harness.provider.wait_ready(spec, "healthy")
-        await self.gateway.admit_endpoint(instance)
+        if admit:
+            await self.gateway.admit_endpoint(instance)
         return instance
 
     async def fetch(self, instance: Instance, host: str) -> str:
@@ -136,6 +138,25 @@ async def test_only_published_ports_are_open_to_others(rig: Rig) -> None:
     await rig.serve({"component": "web"}, {"component": "api", "address_index": 1, "host_port": port})
     await rig.serve()
     assert await rig.list(kinds.SERVICE) == await rig.list(kinds.NETWORK_POLICY) == []
+
+
+async def test_a_new_pod_gets_traffic_only_once_admitted_but_its_replacement_at_once(rig: Rig) -> None:
+    harness = rig.harness
+    await rig.serve({"component": "web"})
+    (service,) = await rig.list(kinds.SERVICE)
+
+    async def count_selected() -> int:
+        return len(await harness.client.list(kinds.POD, harness.namespace, labels=service["spec"]["selector"]))
+
+    check, options = HealthCheck(type="http"), ContainerOptions(drain_timeout_s=0)
+    instance = await rig.start("web", admit=False, ports=(PortBinding(port=8080),), health=check, container=options)
+    assert await count_selected() == 0
+    await rig.gateway.admit_endpoint(instance)
+    assert await count_selected() == 1
+    (pod,) = await rig.list(kinds.POD)
+    await harness.cluster.delete(pod)
+    await harness.wait_for(instance.name, lambda each: each.is_ready and each.run_id[0] != pod["metadata"]["uid"])
+    assert await rig.fetch(instance, "web") == "hello"
 
 
 async def test_a_budget_lets_one_replica_be_evicted(rig: Rig) -> None:

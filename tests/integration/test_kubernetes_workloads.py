@@ -306,7 +306,9 @@ async def test_kubelet_decides_whether_an_instance_without_a_check_keeps_running
     with pytest.raises(InstanceExited, match="exited with code 3"):
         await harness.provider.wait_ready(crashing, "healthy")
     started_at = (await harness.provider.wait_ready(steady, "healthy")).started_at
-    ready_at = datetime.fromisoformat(get_condition(await get_pod(harness, steady.name), "Ready")["lastTransitionTime"])
+    ready_at = datetime.fromisoformat(
+        get_condition(await get_pod(harness, steady.name), "Ready")["lastTransitionTime"]
+    )
     # Both times are the node's own, and load can only move them further apart.
     assert started_at
     assert (ready_at - started_at).total_seconds() >= 2

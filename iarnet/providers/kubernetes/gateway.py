@@ -26,6 +26,7 @@ from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
 from iarnet.providers.kubernetes.services import find_node_address
+from iarnet.providers.kubernetes.traffic_admission import admit_pods
 from iarnet.providers.kubernetes.traffic_manifests import Backend, TrafficManifests, find_domain_service
 from iarnet.providers.kubernetes.traffic_objects import TrafficObjects, watch_traffic_objects
 from iarnet.store.base import Store
@@ -45,7 +46,7 @@ log = structlog.get_logger(__name__)
 class KubernetesGateway:
     """A `Gateway` that derives a cluster's traffic objects from the stored services, instances and domains.
 
-    Kubernetes adds a pod to its Services while it is ready and not terminating, so endpoints are only recorded.
+    Kubernetes adds an admitted pod to its Services while it is ready and not terminating.
 
     Attributes:
         select_backends: If set, it is asked whenever an application is applied.
@@ -98,9 +99,11 @@ class KubernetesGateway:
                 raise
 
     async def admit_endpoint(self, instance: Instance) -> None:
-        """Record a ready instance, and apply what depends on instances: disruption budgets and headless Services."""
+        """Admit and record a ready instance, and apply its disruption budget and headless Services."""
         if instance.provider_id != self._provider_id:
             return
+        with self._translate_errors():
+            await admit_pods(self._cluster, instance.name)
         async with self._locks[instance.app]:
             self._leaving.get(instance.app, set()).discard(instance.name)
             if any(service.component == instance.component for service in await self._list_services(instance.app)):

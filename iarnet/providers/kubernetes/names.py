@@ -25,6 +25,8 @@ ADDRESS_INDEX_LABEL = "iarnet.address-index"
 """On a component's Service, the index by which `InstanceSpec.gateway_hosts` refers to its cluster IP."""
 GATEWAY_LABEL = "iarnet.gateway"
 """Marks the objects of an application's gateway pod. They belong to no instance, and only `gateway_pods` sets it."""
+ADMITTED_LABEL = "iarnet.admitted"
+"""Services select only the pods on which this is `true`. See `traffic_admission`."""
 
 NAME_ANNOTATION = "iarnet.name"
 """The name of the instance, or the key of the volume, that an object belongs to."""

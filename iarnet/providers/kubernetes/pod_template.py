@@ -13,7 +13,13 @@ from iarnet.models.volume import build_volume_key
 from iarnet.providers.container_inputs import VolumeMount
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Object
-from iarnet.providers.kubernetes.names import CONTAINER_NAME, COPY_CONTAINER_NAME, NAME_ANNOTATION, KubernetesNames
+from iarnet.providers.kubernetes.names import (
+    ADMITTED_LABEL,
+    CONTAINER_NAME,
+    COPY_CONTAINER_NAME,
+    NAME_ANNOTATION,
+    KubernetesNames,
+)
 from iarnet.providers.kubernetes.pod_data import PodData
 
 COPY_UNSUPPORTED_STATUS = 127
@@ -114,7 +120,7 @@ def build_pod_template(
     # As real labels or annotations, a repository's could select foreign Services or configure the cluster's add-ons.
     user_labels = {"iarnet.labels": json.dumps(spec.container.labels)} if spec.container.labels else {}
     metadata = {
-        "labels": names.instance_labels(spec) | volume_labels,
+        "labels": names.instance_labels(spec) | volume_labels | {ADMITTED_LABEL: "true"},
         "annotations": {NAME_ANNOTATION: spec.name} | user_labels,
     }
     return {"metadata": metadata, "spec": _omit_empty(pod)}

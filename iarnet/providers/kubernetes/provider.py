@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Collection, Sequence
-from contextlib import aclosing, suppress
+from contextlib import aclosing, nullcontext, suppress
 from weakref import WeakValueDictionary
 
 from iarnet.config.kubernetes import KubernetesOptions
@@ -37,12 +37,13 @@ from iarnet.providers.kubernetes.inventory import list_resources
 from iarnet.providers.kubernetes.logs import stream_logs
 from iarnet.providers.kubernetes.namespaces import list_retained_objects, remove_namespace
 from iarnet.providers.kubernetes.permission_check import check_access
-from iarnet.providers.kubernetes.pod_template import check_supported
+from iarnet.providers.kubernetes.pod_template import check_supported, is_probed_by_connection
 from iarnet.providers.kubernetes.probe import PodProber
 from iarnet.providers.kubernetes.readiness import wait_until_ready
 from iarnet.providers.kubernetes.services import NativeServicesMixin, describe_networking
 from iarnet.providers.kubernetes.start_failures import ShellMissing, wait_for_start
 from iarnet.providers.kubernetes.termination import stop_workload
+from iarnet.providers.kubernetes.traffic_admission import withhold_traffic
 from iarnet.providers.kubernetes.usage import UsageReader
 from iarnet.providers.kubernetes.workloads import WorkloadView, watch_workloads
 from iarnet.providers.readiness import build_disappeared_error
@@ -291,7 +292,9 @@ class KubernetesProvider(NativeServicesMixin):
                 existing = view.get(spec.name)
                 is_new = existing is None or existing.instance.state == "created"
                 replaced_pods, notes = await self._launch(view, spec, existing, copy_files=copy_files)
-            started = await wait_for_start(view, spec.name, replaced_pods)
+            needs_admission = is_new and spec.health is not None and is_probed_by_connection(spec.health)
+            async with withhold_traffic(view, spec.name) if needs_admission else nullcontext():
+                started = await wait_for_start(view, spec.name, replaced_pods)
         except IarnetError as error:
             error.component = error.component or spec.component
             if isinstance(error, ShellMissing) or (

@@ -11,7 +11,13 @@ from iarnet.models.instance import InstanceSpec
 from iarnet.models.traffic import HTTP_PROTOCOLS, PENDING_ADDRESS, Service
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.kinds import Kind, Object
-from iarnet.providers.kubernetes.names import ADDRESS_INDEX_LABEL, TRAFFIC_LABEL, KubernetesNames, build_port_name
+from iarnet.providers.kubernetes.names import (
+    ADDRESS_INDEX_LABEL,
+    ADMITTED_LABEL,
+    TRAFFIC_LABEL,
+    KubernetesNames,
+    build_port_name,
+)
 
 # https://kubernetes.io/docs/concepts/services-networking/service/#application-protocol
 _APP_PROTOCOLS = {"http": "http", "grpc": "kubernetes.io/h2c", "websocket": "kubernetes.io/ws"}
@@ -48,7 +54,8 @@ class TrafficManifests:
         manifests = []
         for component, ports in _group_by_component(services).items():
             backend = backends.get(component)
-            selector = dict(backend.selector) if backend else self._names.selector(self._app, component)
+            own_pods = self._names.selector(self._app, component) | {ADMITTED_LABEL: "true"}
+            selector = dict(backend.selector) if backend else own_pods
             spec: Object = {"selector": selector, "ports": [_build_port(port, backend) for port in ports]}
             # Pods have this address in their hosts file, so a Service that was deleted must get it again.
             spec |= {} if ports[0].address == PENDING_ADDRESS else {"clusterIP": ports[0].address}
