@@ -1,6 +1,7 @@
 """The objects that a cluster's gateway manages, against a real API server."""
 
 import asyncio
+import socket
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -157,6 +158,14 @@ async def test_a_new_pod_gets_traffic_only_once_admitted_but_its_replacement_at_
     await harness.cluster.delete(pod)
     await harness.wait_for(instance.name, lambda each: each.is_ready and each.run_id[0] != pod["metadata"]["uid"])
     assert await rig.fetch(instance, "web") == "hello"
+
+
+async def test_a_node_port_accepts_connections_once_its_first_instance_is_admitted(rig: Rig) -> None:
+    port = await rig.find_free_port()
+    (service,) = await rig.serve({"component": "web", "host_port": port})
+    instance = await rig.start("web", admit=False, ports=(PortBinding(port=8080),), health=HealthCheck(type="http"))
+    await rig.gateway.admit_endpoint(instance)
+    socket.create_connection((service.public_host, port), timeout=CLUSTER_TIMEOUT_S).close()
 
 
 async def test_a_budget_lets_one_replica_be_evicted(rig: Rig) -> None:

@@ -26,7 +26,7 @@ from iarnet.providers.kubernetes.kinds import Object
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
 from iarnet.providers.kubernetes.pod_network import get_load_balancer_host
 from iarnet.providers.kubernetes.services import find_node_address
-from iarnet.providers.kubernetes.traffic_admission import admit_pods
+from iarnet.providers.kubernetes.traffic_admission import admit_pods, wait_until_routed
 from iarnet.providers.kubernetes.traffic_manifests import Backend, TrafficManifests, find_domain_service
 from iarnet.providers.kubernetes.traffic_objects import TrafficObjects, watch_traffic_objects
 from iarnet.store.base import Store
@@ -99,7 +99,10 @@ class KubernetesGateway:
                 raise
 
     async def admit_endpoint(self, instance: Instance) -> None:
-        """Admit and record a ready instance, and apply its disruption budget and headless Services."""
+        """Admit and record a ready instance, and apply its disruption budget and headless Services.
+
+        For a component's only instance, also wait until its node ports accept connections.
+        """
         if instance.provider_id != self._provider_id:
             return
         with self._translate_errors():
@@ -111,6 +114,8 @@ class KubernetesGateway:
                 address = instance.address or PENDING_ADDRESS
                 await self._store.traffic.put_endpoint(Endpoint(**fields, instance=instance.name, address=address))
             await self._apply(instance.app)
+            node_ports = await self._list_new_node_ports(instance)
+        await wait_until_routed(node_ports)
 
     async def suspend_endpoint(self, instance: str) -> None:
         """Do nothing: a pod that fails its readiness probe has already left its Services."""
@@ -287,6 +292,15 @@ class KubernetesGateway:
         waiting = {host: "" for host, pair in ingresses.items() if not pair}
         self._domain_errors[app] = waiting | {host: f"{e.message} {e.hint}" for host, e in refusals.items()}
         return refusals
+
+    async def _list_new_node_ports(self, instance: Instance) -> list[tuple[str, int]]:
+        """Return the hosts and TCP node ports of an instance's component, unless another instance serves them."""
+        endpoints = await self._store.traffic.list_endpoints(instance.app, self._provider_id)
+        serving = [endpoint.instance for endpoint in endpoints if endpoint.component == instance.component]
+        if serving != [instance.name] or self._cluster.options.service_type != "NodePort":
+            return []
+        own = (s for s in await self._list_services(instance.app) if s.component == instance.component)
+        return [(s.public_host, s.host_port) for s in own if s.public_host and s.host_port and s.transport == "tcp"]
 
     async def _list_parked_load_balancers(self, app: str, objects: TrafficObjects) -> list[Object]:
         """Return the load balancers of a stopped app. New ones would have other addresses."""
