@@ -138,6 +138,7 @@ class RevisionPlacer:
             app=app,
             anchors=[snapshot.states[id] for id in sorted(anchors)],
             preferred={instance.provider_id for instance in self._instances},
+            former=snapshot.former,
         )
         unspread = list_unspread_demands(placement, demands.values(), snapshot.states)
         for demand in (d for d in unspread if self._is_newly_spread(d.component)):

@@ -5,6 +5,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from iarnet.models.app import Revision
+from iarnet.models.deployment import Deployment
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.lease import HostPort
 from iarnet.models.provider import ProviderState
@@ -36,6 +37,7 @@ class AppStateSnapshot:
         volumes: The application's volumes on all providers.
         specs: The specs of the instances in `actual`, except jobs that have exited.
         used: IDs of the providers that may have something of the application. No other provider is asked.
+        former: For an application without instances, IDs of the providers on which it last ran.
         entry_providers: The entry provider of each published component after the last successful change.
         aliases: For an adopted application, provider IDs by the names that its placement constraints may use.
     """
@@ -51,6 +53,7 @@ class AppStateSnapshot:
     volumes: tuple[VolumeRecord, ...] = ()
     specs: tuple[InstanceSpec, ...] = ()
     used: frozenset[str] = frozenset()
+    former: frozenset[str] = frozenset()
     entry_providers: Mapping[str, str] = field(default_factory=dict)
     aliases: Mapping[str, str] = field(default_factory=dict)
 
@@ -126,6 +129,7 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
         volumes=tuple(volumes),
         specs=tuple(s for s, i in zip(specs, actual, strict=True) if s and (s.kind, i.state) != ("job", "exited")),
         used=frozenset(used),
+        former=frozenset() if actual else await _load_former_providers(store, deployments),
         entry_providers=await load_entry_providers(store, name, services),
         aliases=list_provider_aliases([s.info for s in states.values()]) | adoption.aliases if adoption else {},
     )
@@ -133,6 +137,13 @@ async def load_app_snapshot(store: Store, providers: Providers, owner: str, name
 
 async def _load_provider_states(store: Store) -> dict[str, ProviderState]:
     return {state.info.id: state for state in await store.providers.list_states()}
+
+
+async def _load_former_providers(store: Store, deployments: Sequence[Deployment]) -> frozenset[str]:
+    """Return the providers on which each component was last placed. `deployments` are ordered newest first."""
+    plans = await asyncio.gather(*(store.deployments.get_plan(d.id) for d in deployments if d.status == "succeeded"))
+    latest = {a.component: a.provider_ids for plan in reversed(plans) if plan for a in plan.placement.assignments}
+    return frozenset(id for ids in latest.values() for id in ids)
 
 
 async def _list_instances(

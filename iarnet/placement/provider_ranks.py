@@ -7,6 +7,7 @@ from iarnet.models.placement import PlacementDemand, ProviderAssignment, Provide
 from iarnet.models.provider import ProviderState
 from iarnet.placement.filters import PLACEMENT_FILTERS, find_provider_rejection
 from iarnet.placement.scorers import score_provider
+from iarnet.providers.base import LOCAL_CLUSTER_ID
 
 MAX_EXPLAINED_PROVIDERS = 10
 """How many scores and rejections are kept, so that a plan does not grow with the network."""
@@ -56,7 +57,7 @@ def rank_providers(
     preferred: Sequence[Collection[str]] = (),
     obstacles: Mapping[str, str] | None = None,
 ) -> Ranking:
-    """Filter and score the providers.
+    """Filter and score the providers. The node's own cluster comes after `preferred`, and before better scores.
 
     Args:
         demands: What has to fit on one provider.
@@ -76,5 +77,6 @@ def rank_providers(
             rejections.append(rejection)
         else:
             scores.append(score_provider(demands, state, policy))
-    scores.sort(key=lambda s: ([s.provider_id not in ids for ids in preferred], -s.total, s.provider_id))
+    tiers = (*preferred, {LOCAL_CLUSTER_ID})
+    scores.sort(key=lambda s: ([s.provider_id not in ids for ids in tiers], -s.total, s.provider_id))
     return Ranking(tuple(scores), tuple(rejections))

@@ -9,6 +9,7 @@ from iarnet.placement.failure import build_placement_error
 from iarnet.placement.filters import find_provider_rejection
 from iarnet.placement.provider_ranks import MAX_EXPLAINED_PROVIDERS, Ranking, rank_providers
 from iarnet.placement.split_scheduler import NO_TUNNELS, SplitScheduler, get_failure_domain
+from iarnet.providers.base import LOCAL_CLUSTER_ID
 
 
 def place_components(
@@ -19,6 +20,7 @@ def place_components(
     *,
     anchors: Sequence[ProviderState] = (),
     preferred: Collection[str] = (),
+    former: Collection[str] = (),
 ) -> Placement:
     """Choose a provider for each replica of an application's components.
 
@@ -32,6 +34,7 @@ def place_components(
         app: The application's name, for hints.
         anchors: The providers of the application's other components, which the placed ones must be able to reach.
         preferred: IDs of further providers that the application uses.
+        former: IDs of the providers on which a stopped application ran. It returns there if it can.
 
     Raises:
         InsufficientCapacity: There is no placement. The error gives each provider's rejection and a next step.
@@ -43,7 +46,7 @@ def place_components(
     homes = homes or set(preferred)
     linked = {s.info.id for s in providers if s.status == "active" and s.info.capabilities.tunnels}
     obstacles = _find_obstacles(providers, anchors)
-    ranking = rank_providers(demands, providers, policy, preferred=(homes,), obstacles=obstacles)
+    ranking = rank_providers(demands, providers, policy, preferred=(homes, former), obstacles=obstacles)
     if len(homes) == 1 and not homes & linked and ranking.get_rejecting_filter(min(homes)) == "resources":
         # A shortage never moves a whole application, because all its addresses would change.
         pin = {"pinned": min(homes), "pinned_because": "already running there"}
@@ -53,14 +56,14 @@ def place_components(
     can_split = len(linked | {s.info.id for s in anchors}) > 1 and all(s.info.capabilities.tunnels for s in anchors)
     if can_split and not stays_together:
         try:
-            assignments = SplitScheduler(providers, policy, app, homes).place(groups)
+            assignments = SplitScheduler(providers, policy, app, homes or former).place(groups)
             return Placement(assignments=tuple(assignments), policy=policy)
         except InsufficientCapacity:
             if not ranking.scores:
                 raise
     if not ranking.scores:
         raise _build_error(demands, ranking, providers, app)
-    return Placement(assignments=_assign_together(demands, ranking, homes), policy=policy)
+    return Placement(assignments=_assign_together(demands, ranking, homes, former), policy=policy)
 
 
 def list_unspread_demands(
@@ -111,13 +114,17 @@ def _find_obstacles(providers: Sequence[ProviderState], anchors: Sequence[Provid
 
 
 def _assign_together(
-    demands: Sequence[PlacementDemand], ranking: Ranking, homes: Collection[str]
+    demands: Sequence[PlacementDemand], ranking: Ranking, homes: Collection[str], former: Collection[str]
 ) -> tuple[ProviderAssignment, ...]:
     chosen = ranking.eligible[0]
     if pinned := next((d for d in demands if d.pinned or d.replica_pins), None):
         reason = f"{pinned.component} stays on its provider: {pinned.pinned_because}"
     elif chosen in homes:
         reason = "the application is already there"
+    elif chosen in former:
+        reason = "the application ran there before it was stopped"
+    elif chosen == LOCAL_CLUSTER_ID and len(ranking.scores) > 1:
+        reason = "the node's own cluster is preferred"
     else:
         known = len(ranking.scores) + len(ranking.rejections)
         together = f", with {len(demands) - 1} other component(s)" if len(demands) > 1 else ""

@@ -206,6 +206,19 @@ async def test_migration_moves_deployed_revision_off_lost_provider(harness: Plan
     assert [kept.instance for kept in plan.kept] == ["iarnet-shop-web-r2-0"]
 
 
+async def test_stopped_app_starts_on_its_former_provider(harness: PlanningHarness, tmp_path: Path) -> None:
+    await harness.set_provider_status(two="active")
+    await harness.import_and_analyze(application(tmp_path / "repository", worker("web")))
+    (deployed,) = (await harness.deploy(ChangeRequest(app="shop"))).operations
+    await harness.providers["two"].remove(deployed.instance, 1)
+    await harness.store.instances.delete(deployed.instance)
+    await harness.store.apps.set_status("shop", "stopped")
+
+    await harness.set_provider_status(one="active", two="active")
+    plan = await harness.plan(await harness.begin(ChangeRequest(app="shop", cause="start", fetch=False)))
+    assert plan.placement.provider_ids == ("two",)
+
+
 async def test_rollback_renumbers_revision_that_runs_on_lost_provider(
     harness: PlanningHarness, tmp_path: Path
 ) -> None:

@@ -1,6 +1,7 @@
 """Provider filtering, scoring and capacity errors."""
 
 from datetime import UTC, datetime
+from typing import Any
 
 import pytest
 from hypothesis import given
@@ -12,6 +13,7 @@ from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import GIB, MIB, Capacity, Resources
 from iarnet.placement.capacity import free_resources
 from iarnet.placement.scheduler import place_components
+from iarnet.providers.base import LOCAL_CLUSTER_ID, LOCAL_PROVIDER_ID
 
 
 def provider(name: str, memory: int = GIB, **more: object) -> ProviderState:
@@ -35,6 +37,21 @@ def test_error_without_providers_has_hint() -> None:
     with pytest.raises(InsufficientCapacity, match="No provider is available") as error:
         place_components([[demand("web")]], [])
     assert "Docker" in error.value.hint
+
+
+@pytest.mark.parametrize(
+    ("cluster_memory", "history", "chosen"),
+    [
+        (64 * GIB, {}, LOCAL_CLUSTER_ID),
+        (50 * MIB, {}, LOCAL_PROVIDER_ID),
+        (64 * GIB, {"preferred": {LOCAL_PROVIDER_ID}}, LOCAL_PROVIDER_ID),
+        (64 * GIB, {"former": {LOCAL_PROVIDER_ID}}, LOCAL_PROVIDER_ID),
+        (50 * MIB, {"former": {LOCAL_CLUSTER_ID}}, LOCAL_PROVIDER_ID),
+    ],
+)
+def test_own_cluster_is_preferred_for_new_apps(cluster_memory: int, history: dict[str, Any], chosen: str) -> None:
+    states = [provider(LOCAL_PROVIDER_ID), provider(LOCAL_CLUSTER_ID, cluster_memory, origin="external")]
+    assert place_components([[demand("web")]], states, **history).provider_ids == (chosen,)
 
 
 def test_each_rejection_has_reason() -> None:
