@@ -36,6 +36,7 @@ class ClusterGateway:
         provider_id: The cluster's provider.
         mesh: Reaches the other gateways of an app.
         has_pod: Returns whether an app has a gateway pod, without a request to the cluster.
+        find_pod_problem: Returns why an app has no ready gateway pod, or "", also without a request.
         load_tunnels: Creates the tunnels, which is slow. It is called when the first app needs them.
     """
 
@@ -47,6 +48,7 @@ class ClusterGateway:
         mesh: GatewayMesh,
         *,
         has_pod: Callable[[str], Awaitable[bool]],
+        find_pod_problem: Callable[[str], Awaitable[str]],
         load_tunnels: Callable[[], Awaitable["PodTunnels"]],
     ) -> None:
         self._native = native
@@ -54,6 +56,7 @@ class ClusterGateway:
         self._provider_id = provider_id
         self._mesh = mesh
         self._has_pod = has_pod
+        self._find_pod_problem = find_pod_problem
         self._load_tunnels = load_tunnels
         self._tunnels: PodTunnels | None = None
         self._locks: dict[str, asyncio.Lock] = {}
@@ -122,8 +125,14 @@ class ClusterGateway:
         return await (await self._get_tunnels()).list_imported_loads(app, component, traffic)
 
     async def service_bind_errors(self, app: str = "") -> dict[str, str]:
-        """Return why services are not applied as stored, by service name."""
-        return await self._native.service_bind_errors(app)
+        """Return why services are not applied as stored, by service name. A broken gateway pod is reported once."""
+        errors: dict[str, str] = {}
+        for name in {service.app for service in await self._store.list_services(app or None, self._provider_id)}:
+            if needs_gateway_pod(traffic := await self._read(name)):
+                with self._translate_errors():
+                    problem = await self._find_pod_problem(name)
+                errors |= {traffic.services[0].name: problem} if problem else {}
+        return errors | await self._native.service_bind_errors(app)
 
     async def ingress_bind_errors(self) -> dict[int, str]:
         """Return the bind errors of the shared HTTP and HTTPS ports."""

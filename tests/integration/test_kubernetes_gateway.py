@@ -7,19 +7,25 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import pytest
 
-from iarnet.errors import GatewayRefused
+from iarnet.errors import GatewayRefused, ProviderRefused
+from iarnet.gateway.cluster import ClusterGateway
+from iarnet.gateway.mesh import GatewayMesh
+from iarnet.models.app_traffic import AppMesh
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.container import ContainerOptions
 from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec, PortBinding
 from iarnet.models.source import GitSource
 from iarnet.models.traffic import PENDING_ADDRESS, PENDING_PUBLIC_HOST, Service
+from iarnet.models.tunnels import AppTunnels, Participant, TunnelGateway
 from iarnet.providers.kubernetes import kinds
 from iarnet.providers.kubernetes.gateway import KubernetesGateway
+from iarnet.providers.kubernetes.gateway_pods import ClusterGatewayPods
+from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.kinds import Kind, Object
 from iarnet.providers.kubernetes.traffic_manifests import Backend
 from iarnet.store.sql import SqlStore
@@ -276,3 +282,35 @@ async def test_a_service_keeps_its_address_when_its_backend_changes(rig: Rig) ->
     (spec,) = (each["spec"] for each in await rig.list(kinds.SERVICE))
     assert (spec["clusterIP"], spec["selector"]) == (stored.address, {"role": "proxy"})
     assert spec["ports"][0]["targetPort"] == 15000
+
+
+async def test_a_broken_gateway_pod_is_reported_with_the_reason(rig: Rig) -> None:
+    app, id = rig.harness.app, rig.harness.provider.info.id
+
+    async def ensure_image(_: str) -> PodImage:
+        return PodImage(f"{rig.harness.kube.registry}/missing:1")
+
+    async def load_tunnels() -> NoReturn:
+        raise AssertionError("a status query must not load the tunnels")
+
+    pods, mesh = ClusterGatewayPods(rig.harness.cluster, ensure_image), GatewayMesh(rig.store, "local")
+    gateway = ClusterGateway(
+        rig.gateway,
+        rig.store.traffic,
+        id,
+        mesh,
+        has_pod=pods.exists,
+        find_pod_problem=pods.find_problem,
+        load_tunnels=load_tunnels,
+    )
+    (service,) = await rig.serve({"component": "web"})
+    assert await gateway.service_bind_errors(app) == {}
+
+    participants = (Participant(provider_id=each, gateway=TunnelGateway(key_hash="0" * 64)) for each in (id, "local"))
+    await rig.store.traffic.set_mesh(app, AppMesh(tunnels=AppTunnels(id=app, participants=tuple(participants))))
+    assert "Deployment is missing" in (await gateway.service_bind_errors())[service.name]
+    await pods.write_files(app, {"file": b""})
+    with pytest.raises(ProviderRefused):
+        await pods.start(app, ["envoy"])
+    problem = (await gateway.service_bind_errors(app))[service.name]
+    assert "ErrImagePull" in problem or "ImagePullBackOff" in problem

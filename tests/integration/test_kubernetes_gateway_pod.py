@@ -59,12 +59,15 @@ class Bridge:
         return self.cluster.options.namespace
 
     def create_tunnels(self, image: str = "", *, has_registry: bool = True) -> PodTunnels:
+        return PodTunnels("cluster", self.create_pods(image, has_registry=has_registry))
+
+    def create_pods(self, image: str = "", *, has_registry: bool = True) -> ClusterGatewayPods:
         async def ensure_image(_: str) -> PodImage:
             if not has_registry:
                 raise ProviderError("The registry is unreachable.")
             return PodImage(image or self.image)
 
-        return PodTunnels("cluster", ClusterGatewayPods(self.cluster, ensure_image))
+        return ClusterGatewayPods(self.cluster, ensure_image)
 
     async def kubectl(self, *words: str) -> str:
         return await asyncio.to_thread(self.kube.kubectl, f"--namespace={self.namespace}", *words)
@@ -211,6 +214,7 @@ async def test_participant_of_one_app_cannot_reach_another_through_its_pod(bridg
     await tunnels.apply("shop", build_traffic(shop))
     await site.apply(shop)
     await bridge.wait_for_body("127.0.0.1", WEB.port, "ok")
+    assert await bridge.create_pods().find_problem("shop") == ""
 
     assert shop.tunnels
     await site.apply(App("shop", (), (), None))

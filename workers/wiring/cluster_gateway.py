@@ -52,7 +52,13 @@ async def open_cluster_gateway(
         load_tunnels = partial(asyncio.to_thread, _create_tunnels, provider.info.id, pods, settings, mesh)
         native.select_backends = partial(_select_backends, provider, store)
         gateway = ClusterGateway(
-            native, store.traffic, provider.info.id, mesh, has_pod=pods.exists, load_tunnels=load_tunnels
+            native,
+            store.traffic,
+            provider.info.id,
+            mesh,
+            has_pod=pods.exists,
+            find_pod_problem=pods.find_problem,
+            load_tunnels=load_tunnels,
         )
     restoring = asyncio.create_task(native.run(), name=f"gateway {provider.info.id}")
     try:

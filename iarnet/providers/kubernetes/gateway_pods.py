@@ -58,6 +58,22 @@ class ClusterGatewayPods:
         """Return whether the application has any of these objects, from the cache."""
         return bool(await self._list_objects(app))
 
+    async def find_problem(self, app: str) -> str:
+        """Return why the application has no ready gateway pod, with a next step, or "". This reads the cache."""
+        pods, deployment = await self._list_pods(app), await self._get(kinds.DEPLOYMENT, app)
+        if any(map(_is_ready, pods)):
+            return ""
+        problem = (
+            f"The gateway pod on {self._cluster.provider_id}, which connects {app} to other providers, is not ready"
+        )
+        if deployment is None:
+            return f"{problem}: its Deployment is missing. Run `iarnet restart {app}` to create it again."
+        found = pods[-1] if pods else deployment
+        reason = _find_failure(found).rstrip(".: ") or (
+            "it fails its probe or is starting" if pods else "none exists"
+        )
+        return f"{problem}: {reason}. Check `{format_describe_command(found)}`."
+
     async def read_files(self, app: str) -> dict[str, bytes]:
         """Return the files in the application's Secret."""
         manifests = self._describe(app)
