@@ -46,7 +46,13 @@ class RegistryCredentials:
 
     async def find(self, image: str) -> RegistryCredential | None:
         """Return the credential of exactly the host and port that an image name refers to, if there is one."""
-        registry = parse_image_reference(image).registry
+        return await self._read(parse_image_reference(image).registry)
+
+    async def list_all(self) -> list[RegistryCredential]:
+        """Return the credential of every registry that has one."""
+        return [found for registry in await self.list_usernames() if (found := await self._read(registry))]
+
+    async def _read(self, registry: str) -> RegistryCredential | None:
         for name in await self._secrets.names(f"{REGISTRY_SECRET_PREFIX}/{registry}"):
             with suppress(NotFound):  # replaced or deleted just now
                 return RegistryCredential(registry, unquote(name.rpartition("/")[2]), await self._secrets.get(name))

@@ -3,6 +3,7 @@
 import asyncio
 import subprocess
 import uuid
+from base64 import b64decode
 from collections.abc import AsyncIterator
 from datetime import datetime
 from typing import Any
@@ -24,13 +25,17 @@ from iarnet.errors import (
 from iarnet.models.component import UNPRIVILEGED_CAPABILITIES, EnvVar, HealthCheck, Volume
 from iarnet.models.container import ContainerFile, ContainerOptions
 from iarnet.models.instance import InstanceSpec, PortBinding
+from iarnet.models.registry import RegistryCredential
 from iarnet.models.resources import GIB, MIB, Resources
 from iarnet.providers.kubernetes import kinds, launcher
 from iarnet.providers.kubernetes.cluster import get_condition
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.namespaces import ensure_namespace
+from iarnet.providers.kubernetes.pull_secrets import refresh_pull_secrets
 from iarnet.providers.kubernetes.workloads import watch_workloads
+from iarnet.registries.credentials import RegistryCredentials, format_docker_config
 from iarnet.secrets.base import variable_secret_prefix
+from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
 from tests.contract.docker_engine import IMAGE, engine_url
 from tests.contract.kubernetes_harness import CLUSTER_TIMEOUT_S, KubernetesHarness, kubernetes_harness
 from tests.contract.provider_harness import PORT, PlainSecrets, instance_spec
@@ -147,6 +152,24 @@ async def test_server_accepts_gpus_and_scheduling_options(kube: KubernetesCluste
         secret = await harness.client.get(kinds.SECRET, harness.namespace, own)
         assert secret
         assert secret["type"] == "kubernetes.io/dockerconfigjson"
+
+
+async def test_new_login_reaches_only_the_pull_secrets_of_its_registry(harness: KubernetesHarness) -> None:
+    credentials = RegistryCredentials(EncryptedSecretStore(MemoryCiphertextStore(), bytes(32)))
+    old, other = (RegistryCredential(host, "ada", "old") for host in ("one.example", "two.example"))
+    for component, credential in (("api", old), ("web", other)):
+        await credentials.save(credential)
+        spec = build_spec(harness, component, env=(EnvVar(name="KEY", secret="yek"),))
+        image = PodImage(spec.image, docker_config=format_docker_config(credential))
+        workload = await launcher.create_workload(await watch_workloads(harness.cluster), spec, image, PlainSecrets())
+        await launcher.write_pod_data(harness.cluster, workload, spec, image, PlainSecrets())
+
+    await credentials.save(new := RegistryCredential(old.registry, "ada", "new"))
+    await refresh_pull_secrets(harness.cluster, credentials)
+    secrets = await harness.client.list(kinds.SECRET, harness.namespace)
+    assert [{b64decode(value).decode() for value in secret["data"].values()} for secret in secrets] == [
+        {format_docker_config(credential), "key"} for credential in (new, other)
+    ]
 
 
 async def test_replicas_prefer_different_nodes(harness: KubernetesHarness) -> None:

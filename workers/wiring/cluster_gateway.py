@@ -21,7 +21,9 @@ from iarnet.providers.kubernetes.gateway import KubernetesGateway
 from iarnet.providers.kubernetes.gateway_pods import ClusterGatewayPods
 from iarnet.providers.kubernetes.images import PodImage
 from iarnet.providers.kubernetes.provider import KubernetesProvider
+from iarnet.providers.kubernetes.pull_secrets import maintain_pull_secrets
 from iarnet.providers.kubernetes.traffic_manifests import Backend
+from iarnet.registries.credentials import RegistryCredentials
 from iarnet.secrets.base import SecretStore
 from iarnet.store.base import Store
 from workers.wiring.kubernetes import detect_envoy_architecture
@@ -40,7 +42,7 @@ async def open_cluster_gateway(
     images: ImageSource,
     engines: Collection[DockerProvider],
 ) -> AsyncIterator[Gateway]:
-    """Manage a cluster's Services and gateway pods for the duration of the block. They keep working afterward.
+    """Manage a cluster's Services, gateway pods and pull secrets during the block. They keep working afterward.
 
     `engines` are the node's current Docker providers, one of which builds the pods' image for `images` to push.
     """
@@ -61,11 +63,15 @@ async def open_cluster_gateway(
             load_tunnels=load_tunnels,
         )
     restoring = asyncio.create_task(native.run(), name=f"gateway {provider.info.id}")
+    refreshing = asyncio.create_task(
+        maintain_pull_secrets(provider.cluster, RegistryCredentials(secrets)), name=f"pull secrets {provider.info.id}"
+    )
     try:
         yield gateway
     finally:
         restoring.cancel()
-        await asyncio.wait([restoring])
+        refreshing.cancel()
+        await asyncio.wait([restoring, refreshing])
 
 
 def _create_tunnels(

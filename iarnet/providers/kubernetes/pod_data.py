@@ -12,7 +12,7 @@ from iarnet.providers.container_inputs import rewrite_fixed_addresses
 from iarnet.providers.kubernetes.kinds import Object
 from iarnet.secrets.base import resolve_secret_references
 
-_PULL_KEY = ".dockerconfigjson"
+PULL_SECRET_KEY = ".dockerconfigjson"
 
 
 @dataclass
@@ -37,12 +37,12 @@ class PodData:
 
     def add_pull_credentials(self, docker_config: str) -> None:
         """Make the Secret a pull secret too. `docker_config` has the format of Docker's `config.json`."""
-        self.secret[_PULL_KEY] = docker_config
+        self.secret[PULL_SECRET_KEY] = docker_config
 
     @property
     def has_pull_credentials(self) -> bool:
         """Whether the Secret is a pull secret."""
-        return _PULL_KEY in self.secret
+        return PULL_SECRET_KEY in self.secret
 
     def build_secret(self, metadata: Object) -> Object:
         """Return the manifest of the Secret."""

@@ -1,0 +1,51 @@
+"""Keeps the pull secrets of existing pods up to date, because Kubernetes pulls again when it replaces a pod."""
+
+import asyncio
+import json
+from base64 import b64decode, b64encode
+from contextlib import suppress
+
+import structlog
+
+from iarnet.errors import IarnetError, NotFound
+from iarnet.providers.kubernetes import kinds
+from iarnet.providers.kubernetes.cluster import Cluster
+from iarnet.providers.kubernetes.kinds import Object
+from iarnet.providers.kubernetes.pod_data import PULL_SECRET_KEY
+from iarnet.registries.credentials import RegistryCredentials, format_docker_config
+
+_INTERVAL_S = 10.0
+
+log = structlog.get_logger(__name__)
+
+
+async def maintain_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:
+    """Refresh the pull secrets until canceled. The store is polled, because another process may handle a login."""
+    problem = ""
+    while True:
+        await asyncio.sleep(_INTERVAL_S)
+        try:
+            await refresh_pull_secrets(cluster, credentials)
+            problem = ""
+        except IarnetError as error:
+            if problem != (problem := error.message):
+                log.warning("pull secrets not refreshed; retrying", provider=cluster.provider_id, problem=problem)
+
+
+async def refresh_pull_secrets(cluster: Cluster, credentials: RegistryCredentials) -> None:
+    """Write each stored credential to the owner's pull secrets for its registry. Current ones cost no request."""
+    for credential in await credentials.list_all():
+        wanted = b64encode(format_docker_config(credential).encode()).decode()
+        for secret in (await cluster.watch(kinds.SECRET)).list():
+            if credential.server_address in _list_registries(secret) and secret["data"][PULL_SECRET_KEY] != wanted:
+                metadata = secret["metadata"]
+                changes = {"metadata": {"uid": metadata["uid"]}, "data": {PULL_SECRET_KEY: wanted}}
+                with suppress(NotFound):
+                    await cluster.client.patch(kinds.SECRET, metadata["namespace"], metadata["name"], changes)
+
+
+def _list_registries(secret: Object) -> list[str]:
+    try:
+        return list(json.loads(b64decode(secret["data"][PULL_SECRET_KEY]))["auths"])
+    except (KeyError, TypeError, ValueError):
+        return []
