@@ -34,6 +34,8 @@ IarnetError
 └── PrerequisiteMissing 503
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any, ClassVar
 
 
@@ -401,6 +403,20 @@ def error_from_details(details: dict[str, Any]) -> IarnetError:
         log=tuple(str(line) for line in details.get("log", ())),
         observed={str(key): str(value) for key, value in details.get("observed", {}).items()},
     )
+
+
+@contextmanager
+def translate_gateway_errors(*, timeout_message: str, where: str, timeout_hint: str) -> Iterator[None]:
+    """Raise the block's errors as those of the `Gateway` contract. The arguments describe a `TimeoutError`."""
+    try:
+        yield
+    except GatewayError:
+        raise
+    except IarnetError as error:
+        raised = GatewayUnavailable if error.retryable else GatewayRefused
+        raise raised(error.message, where=error.where, hint=error.hint, log=error.log) from error
+    except TimeoutError:
+        raise GatewayUnavailable(timeout_message, where=where, hint=timeout_hint) from None
 
 
 def _descendants(kind: type[IarnetError]) -> list[type[IarnetError]]:

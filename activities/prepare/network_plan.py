@@ -309,7 +309,7 @@ class _HostNetworking(ABC):
     ) -> ProviderNetworkPlan:
         """Assign the service addresses, and build the specs of the instances placed here."""
         components, own_ports = self._list_published(request, provider_id), host_ports[provider_id]
-        proxied = self._select_proxied(request, provider_id, components, host_ports)
+        proxied = self._select_proxied(request, provider_id, host_ports)
         ports, gateway_notes = await self._diff_ports(request, provider_id, proxied, own_ports)
         served = {port.component: port.address_index for port in ports.after}
         return ProviderNetworkPlan(
@@ -324,22 +324,16 @@ class _HostNetworking(ABC):
 
     @abstractmethod
     def _select_proxied(
-        self,
-        request: NetworkingRequest,
-        provider_id: str,
-        placed: Sequence[Component],
-        host_ports: HostPortsByProvider,
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
     ) -> list[Component]:
         """Return the components to put behind the provider's gateway."""
 
     def _list_published(self, request: NetworkingRequest, provider_id: str) -> list[Component]:
         """Return the change's components that are placed here or have their entry here, with their host addresses."""
         placed = request.placement.list_components(provider_id)
-        forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
         return [
             self._ports.policy.resolve_addresses(c if c.name in placed else unpublish_host_specific_ports(c))
-            for c in request.revision.components
-            if c.name in placed or c.name in forwarded
+            for c in _list_placed_or_forwarded(request, provider_id)
         ]
 
     async def _diff_ports(
@@ -378,19 +372,16 @@ class GatewayNetworking(_HostNetworking):
     """Names resolve to the service addresses of the provider's gateway, which also binds the host ports."""
 
     def _select_proxied(
-        self,
-        request: NetworkingRequest,
-        provider_id: str,
-        placed: Sequence[Component],
-        host_ports: HostPortsByProvider,
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
     ) -> list[Component]:
+        placed = self._list_published(request, provider_id)
         if request.is_split:
             served = {port.component for port in request.snapshot.served_ports(provider_id)}
             local = {*request.components_by_provider[provider_id], *(c.name for c in placed)}
             remote = (c for c in request.revision.components if c.name not in local)
             return [*placed, *(c for c in remote if request.includes(c.name) or c.name not in served)]
         if not request.rolling_back:
-            return list(placed)
+            return placed
         # A rollback does not replace the instances that ran before the provider got its gateway.
         return [
             c
@@ -404,12 +395,9 @@ class DirectNetworking(_HostNetworking):
     """The platform resolves names to instances, and the first replica of a component binds its host ports."""
 
     def _select_proxied(
-        self,
-        request: NetworkingRequest,
-        provider_id: str,
-        placed: Sequence[Component],
-        host_ports: HostPortsByProvider,
+        self, request: NetworkingRequest, provider_id: str, host_ports: HostPortsByProvider
     ) -> list[Component]:
+        placed = self._list_published(request, provider_id)
         # A rollback does not replace the instances that ran before the provider lost its gateway.
         return [c for c in placed if request.rolling_back and _runs_proxied(request, provider_id, c, host_ports)]
 
@@ -438,7 +426,7 @@ class NativeNetworking:
         """Claim node ports, or choose the ports of load balancers, which need no claim."""
         app, snapshot = request.revision.app, request.snapshot
         port_range = request.get_capabilities(provider_id).host_port_range
-        requested = self._list_published(request, provider_id)
+        requested = _list_placed_or_forwarded(request, provider_id)
         reject_routes(app, provider_id, snapshot.routes)
         adapted = [adapt_published_ports(c, provider_id, port_range, f"{request.owner}/{app}") for c in requested]
         if not port_range:
@@ -464,7 +452,7 @@ class NativeNetworking:
         """Serve all components that have ports, including those on other providers, and build the local specs."""
         revision, snapshot = request.revision, request.snapshot
         before, running = snapshot.served_ports(provider_id), _list_running_specs(snapshot, provider_id)
-        placed, local = self._list_published(request, provider_id), request.components_by_provider[provider_id]
+        placed, local = _list_placed_or_forwarded(request, provider_id), request.components_by_provider[provider_id]
         handled = {
             *local,
             *(c.name for c in placed),
@@ -485,12 +473,6 @@ class NativeNetworking:
             stale_components=stale,
         )
 
-    def _list_published(self, request: NetworkingRequest, provider_id: str) -> list[Component]:
-        """Return the change's components that are placed here or have their entry here."""
-        placed = request.placement.list_components(provider_id)
-        forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
-        return [c for c in request.revision.components if c.name in placed or c.name in forwarded]
-
     def _check_names(
         self, request: NetworkingRequest, provider_id: str, served: Collection[str], running: Sequence[InstanceSpec]
     ) -> tuple[set[str], list[str]]:
@@ -499,6 +481,13 @@ class NativeNetworking:
         revision, services = request.revision, require_native_services(self._providers.get(provider_id))
         in_dns = {c.name for c in revision.components if services.resolves_name(revision.app, c.name)}
         return check_native_names(revision, served, in_dns, running, request.scope)
+
+
+def _list_placed_or_forwarded(request: NetworkingRequest, provider_id: str) -> list[Component]:
+    """Return the change's components that are placed on a provider or have their entry there."""
+    placed = request.placement.list_components(provider_id)
+    forwarded = {name for name, id in request.forwarded.items() if id == provider_id and request.includes(name)}
+    return [c for c in request.revision.components if c.name in placed or c.name in forwarded]
 
 
 def _require_tunnels(request: NetworkingRequest) -> None:

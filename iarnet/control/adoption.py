@@ -7,7 +7,7 @@ from contextlib import suppress
 from pydantic import ValidationError
 
 from iarnet.control.app_state import list_git_credentials, list_secret_names, translate_state
-from iarnet.control.base import ControlHost
+from iarnet.control.context import ControlContext
 from iarnet.control.exchange import RecordExchange
 from iarnet.control.records import open_record, sign_record, verify_record
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, IarnetError, NotFound, StaleEpoch
@@ -31,13 +31,10 @@ from iarnet.models.network import LIVE_STATUSES
 from iarnet.models.peer_workloads import find_component_refusal
 from iarnet.models.provider import ProviderHealth, ProviderInfo, ProviderState
 from iarnet.models.resources import ProviderLimits
-from iarnet.network.base import PeerCalls, SealingCredentials
+from iarnet.network.base import SealingCredentials
 from iarnet.providers.peer.candidates import describe_adopted_provider
 from iarnet.providers.peer.secrets import list_secret_names as list_spec_secrets
-from iarnet.secrets.base import SecretStore, app_secret_prefix, is_reserved_secret
-from iarnet.sharing.controllers import ControlTable
-from iarnet.sharing.leases import LeaseService
-from iarnet.store.base import Clock, Store
+from iarnet.secrets.base import app_secret_prefix, is_reserved_secret
 
 _CALL_TIMEOUT_S = 10.0
 _MAX_CONCURRENT_CALLS = 32
@@ -48,28 +45,9 @@ _PROVIDER_POLL_INTERVAL_S = 0.2
 class AdoptionService:
     """Adopts applications on the node `node`, whose owner label is `owner`."""
 
-    def __init__(
-        self,
-        store: Store,
-        secrets: SecretStore,
-        table: ControlTable,
-        leases: LeaseService,
-        exchange: RecordExchange,
-        calls: PeerCalls,
-        host: ControlHost,
-        clock: Clock,
-        *,
-        node: str,
-        owner: str,
-    ) -> None:
-        self._store = store
-        self._secrets = secrets
-        self._table = table
-        self._leases = leases
+    def __init__(self, context: ControlContext, exchange: RecordExchange, *, node: str, owner: str) -> None:
+        self._context = context
         self._exchange = exchange
-        self._calls = calls
-        self._host = host
-        self._clock = clock
         self._node = node
         self._owner = owner
 
@@ -100,26 +78,26 @@ class AdoptionService:
             Conflict: The controller is alive, the name is ambiguous, or the application could not be healed here.
             StaleEpoch: Another admin node has adopted it at the same time.
         """
-        await self._host.wait_for_network()
+        await self._context.host.wait_for_network()
         credentials = self._require_admin()
-        entries = (each for each in self._table.list_entries() if each.is_adopted_here)
+        entries = (each for each in self._context.table.list_entries() if each.is_adopted_here)
         entry = next((each for each in entries if _is_selected(each.claim, request)), None)
         if entry is None or not await self._has_app(request.app):
             entry = await self._import(credentials, request, actor, run_id)
         claim = entry.claim
-        await self._leases.transfer(claim)
+        await self._context.leases.transfer(claim)
         await self._exchange.deliver(claim.key)
-        if (current := self._table.find(claim.key)) and not current.is_adopted_here:
+        if (current := self._context.table.find(claim.key)) and not current.is_adopted_here:
             winner = current.claim.controller_name
             message = f"{claim.app} was adopted by node {winner} at the same time."
             raise StaleEpoch(message, where=claim.app, hint=f"Manage it on {winner}.")
-        await self._host.attach_providers(claim.origin_id)
+        await self._context.host.attach_providers(claim.origin_id)
         await self._wait_for_providers(claim.app, credentials.member.id)
         return AdoptResult(
             app=claim.app,
             origin=claim.origin_name,
             revision=claim.revision,
-            source=(await self._store.apps.get(claim.app)).git.url,
+            source=(await self._context.store.apps.get(claim.app)).git.url,
             missing_secrets=entry.missing_secrets,
             notes=entry.notes,
         )
@@ -132,9 +110,9 @@ class AdoptionService:
         record = await self._find_record(credentials, request)
         previous, recorded = record.claim, open_record(credentials, record)
         self._require_healable(recorded, member.id)
-        last = next(iter(await self._store.deployments.list(request.app, limit=1)), None)
+        last = next(iter(await self._context.store.deployments.list(request.app, limit=1)), None)
         epoch = derive_adoption_epoch(max(previous.epoch, recorded.app.epoch, last.epoch if last else 0), member.id)
-        known = [state.info for state in await self._store.providers.list_states()]
+        known = [state.info for state in await self._context.store.providers.list_states()]
         providers = {
             each.state.info.id: self._describe_provider(each, previous.origin_id, member.id, known)
             for each in recorded.providers
@@ -153,7 +131,7 @@ class AdoptionService:
             missing_secrets=tuple(sorted(missing)),
             notes=tuple(_describe_losses(recorded)),
         )
-        now, number = self._clock(), last.number + 1 if last else 1
+        now, number = self._context.clock(), last.number + 1 if last else 1
         deployment = Deployment(
             id=f"{claim.app}.{number}",
             app=claim.app,
@@ -170,28 +148,28 @@ class AdoptionService:
             started_at=now,
             finished_at=now,
         )
-        async with self._table.lock:
-            if (current := self._table.find(claim.key)) and current.claim.supersedes(previous):
+        async with self._context.table.lock:
+            if (current := self._context.table.find(claim.key)) and current.claim.supersedes(previous):
                 message = f"Node {current.claim.controller_name} has changed the control of {claim.app} meanwhile."
                 raise StaleEpoch(message, where=claim.app, hint="See `iarnet adopt --list`.")
-            await self._store.controls.import_app(entry, state, deployment)
-            await self._table.save(entry)
+            await self._context.store.controls.import_app(entry, state, deployment)
+            await self._context.table.save(entry)
         message = f"adopted revision {claim.revision} from node {previous.controller_name}"
-        await self._store.events.add(
+        await self._context.store.events.add(
             AppEvent(time=now, app=claim.app, kind="app.adopted", actor=actor, message=message)
         )
         return entry
 
     async def _wait_for_providers(self, app: str, own_id: str) -> None:
         """Wait a while for the providers of live members. Healing would move their instances if they seemed lost."""
-        used = {instance.provider_id for instance in await self._store.instances.list(app=app)}
+        used = {instance.provider_id for instance in await self._context.store.instances.list(app=app)}
         with suppress(TimeoutError):
             async with asyncio.timeout(_PROVIDER_TIMEOUT_S):
                 while any(  # noqa: ASYNC110 - the monitors write to the store
                     state.info.id in used
                     and state.status != "active"
                     and (state.info.node_id == own_id or self._is_live(state.info.node_id))
-                    for state in await self._store.providers.list_states()
+                    for state in await self._context.store.providers.list_states()
                 ):
                     await asyncio.sleep(_PROVIDER_POLL_INTERVAL_S)
 
@@ -228,11 +206,11 @@ class AdoptionService:
         async def ask(node_id: str) -> tuple[ControlRecord, ...]:
             with suppress(IarnetError, ValidationError):
                 async with slots:
-                    reply = await self._calls.call(node_id, LIST_RECORDS, payload, timeout_s=_CALL_TIMEOUT_S)
+                    reply = await self._context.calls.call(node_id, LIST_RECORDS, payload, timeout_s=_CALL_TIMEOUT_S)
                 return RecordList.model_validate_json(reply).records
             return ()
 
-        members = [peer.info.id for peer in self._host.list_peers() if peer.status == "alive"]
+        members = [peer.info.id for peer in self._context.host.list_peers() if peer.status == "alive"]
         newest: dict[tuple[str, str], ControlRecord] = {}
         for records in await asyncio.gather(*map(ask, [credentials.member.id, *members])):
             for record in records:
@@ -248,7 +226,7 @@ class AdoptionService:
         if await self._has_app(app):
             hint = f"Delete it first, or adopt {app} on another admin node."
             raise AlreadyExists(f"This node already has an application named {app}.", where=app, hint=hint)
-        if await self._store.volumes.list(app):
+        if await self._context.store.volumes.list(app):
             raise AlreadyExists(
                 f"This node keeps volumes of an earlier application named {app}.",
                 where=app,
@@ -291,12 +269,12 @@ class AdoptionService:
                 where=reserved[0],
                 hint="Restore the controller, or deploy the application anew.",
             )
-        known = self._table.find(claim.key)
+        known = self._context.table.find(claim.key)
         yielded = known is not None and known.role == "yielded"
         for name in sorted(names):
             secret, is_own = state.secrets.get(name), name.startswith(f"{app_secret_prefix(app)}/")
-            exists = await self._secrets.get_version(name) and not (is_own and yielded)
-            if exists and not (secret and secret.value == await self._secrets.get(name)):
+            exists = await self._context.secrets.get_version(name) and not (is_own and yielded)
+            if exists and not (secret and secret.value == await self._context.secrets.get(name)):
                 raise AlreadyExists(
                     f"{app} uses a secret named {name}, and this node has a different one with that name.",
                     where=name,
@@ -304,9 +282,9 @@ class AdoptionService:
                 )
         for name in sorted(names):
             if (secret := state.secrets.get(name)) and (
-                name.startswith(f"{app_secret_prefix(app)}/") or not await self._secrets.get_version(name)
+                name.startswith(f"{app_secret_prefix(app)}/") or not await self._context.secrets.get_version(name)
             ):
-                await self._secrets.restore(name, secret.value, secret.version)
+                await self._context.secrets.restore(name, secret.value, secret.version)
         return [name for name in names if not state.secrets.get(name)]
 
     def _describe_provider(
@@ -323,24 +301,26 @@ class AdoptionService:
         health = ProviderHealth(reachable=is_live, problem="" if is_live else f"Node {provider.node_name} is lost.")
         changes = {"info": info, "status": "active" if is_live else "unreachable", "health": health}
         return provider.state.model_copy(
-            update=changes | {"limits": ProviderLimits(), "seen_at": self._clock(), "is_advertised": False}
+            update=changes | {"limits": ProviderLimits(), "seen_at": self._context.clock(), "is_advertised": False}
         )
 
     def _is_trusted(self, provider: RecordedProvider, own_id: str) -> bool:
-        names = (peer.info.name for peer in self._host.list_peers() if peer.info.id == provider.node_id)
+        names = (peer.info.name for peer in self._context.host.list_peers() if peer.info.id == provider.node_id)
         name = next(names, provider.node_name)
-        return provider.node_id == own_id or self._host.is_trusted_with_secrets(provider.node_id, name)
+        return provider.node_id == own_id or self._context.host.is_trusted_with_secrets(provider.node_id, name)
 
     def _is_live(self, node_id: str) -> bool:
-        return any(peer.info.id == node_id and peer.status in LIVE_STATUSES for peer in self._host.list_peers())
+        return any(
+            peer.info.id == node_id and peer.status in LIVE_STATUSES for peer in self._context.host.list_peers()
+        )
 
     async def _has_app(self, name: str) -> bool:
         with suppress(NotFound):
-            return bool(await self._store.apps.get(name))
+            return bool(await self._context.store.apps.get(name))
         return False
 
     def _require_admin(self) -> SealingCredentials:
-        credentials = self._host.get_credentials()
+        credentials = self._context.host.get_credentials()
         if credentials is None or not credentials.member.admin:
             raise Forbidden(
                 f"Node {self._node} is not an admin node of a network, so it cannot adopt applications.",

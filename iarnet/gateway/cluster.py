@@ -1,13 +1,13 @@
 """A cluster's gateway with tunnels: its own Services, and a gateway pod for each app that spans providers."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 import structlog
 
-from iarnet.errors import GatewayError, GatewayRefused, GatewayUnavailable, IarnetError
+from iarnet.errors import GatewayError, GatewayRefused, translate_gateway_errors
 from iarnet.gateway.base import Gateway
 from iarnet.gateway.mesh import GatewayMesh
 from iarnet.models.app_traffic import AppTraffic
@@ -211,22 +211,12 @@ class ClusterGateway:
         await self._mesh.refresh_others(app, self._provider_id)
         await self._try_refresh(app)
 
-    @contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        """Raise only the errors of the `Gateway` contract."""
-        try:
-            yield
-        except GatewayError:
-            raise
-        except IarnetError as error:
-            raised = GatewayUnavailable if error.retryable else GatewayRefused
-            raise raised(error.message, where=error.where, hint=error.hint, log=error.log) from error
-        except TimeoutError:
-            raise GatewayUnavailable(
-                f"A gateway pod on {self._provider_id} was not updated in time.",
-                where=self._provider_id,
-                hint="Check it with `kubectl describe pods --all-namespaces -l iarnet.gateway`.",
-            ) from None
+    def _translate_errors(self) -> AbstractContextManager[None]:
+        return translate_gateway_errors(
+            timeout_message=f"A gateway pod on {self._provider_id} was not updated in time.",
+            where=self._provider_id,
+            timeout_hint="Check it with `kubectl describe pods --all-namespaces -l iarnet.gateway`.",
+        )
 
 
 def _find_endpoint(endpoints: Sequence[Endpoint], instance: str) -> Endpoint | None:

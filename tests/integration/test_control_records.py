@@ -14,6 +14,7 @@ import pytest
 from iarnet.certificates.internal_ca import INTERNAL_CA_SECRET
 from iarnet.config.settings import Settings
 from iarnet.control.adoption import AdoptionService
+from iarnet.control.context import ControlContext
 from iarnet.control.exchange import RecordExchange
 from iarnet.control.records import open_record, sign_record, verify_record
 from iarnet.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound, StaleEpoch, Unauthorized
@@ -57,9 +58,10 @@ class Node:
         self.table, calls = sharing.controllers, LoopbackCalls(member.calls, member.methods)
         calls.get_member = lambda: member.credentials.member
         shared = (store, self.secrets, self.table, sharing.leases)
-        self.exchange = RecordExchange(*shared, calls, self, now, publishes=True)
+        context = ControlContext(*shared, calls, self, now)
+        self.exchange = RecordExchange(context, publishes=True)
         self.exchange.register(member.methods)
-        self.adoption = AdoptionService(*shared, self.exchange, calls, self, now, node=name, owner=name)
+        self.adoption = AdoptionService(context, self.exchange, node=name, owner=name)
 
     async def adopt(self, origin: str = "") -> AdoptResult:
         request = AdoptRequest(app="shop", node=self.member.name, origin=origin)

@@ -10,6 +10,7 @@ from temporalio.service import RPCError, RPCStatusCode
 
 from activities.reconcile import start_reconciliation
 from iarnet.control.adoption import AdoptionService
+from iarnet.control.context import ControlContext
 from iarnet.control.exchange import RecordExchange
 from iarnet.errors import IarnetError, NotFound, ProviderUnavailable
 from iarnet.gateway.base import Gateways
@@ -54,11 +55,9 @@ class NodeControl:
         clock: Clock,
         shares_store: bool,
     ) -> None:
-        table, leases = sharing.controllers, sharing.leases
-        self.exchange = RecordExchange(store, secrets, table, leases, calls, self, clock, publishes=not shares_store)
-        self.adoption = AdoptionService(
-            store, secrets, table, leases, self.exchange, calls, self, clock, node=node, owner=owner
-        )
+        context = ControlContext(store, secrets, sharing.controllers, sharing.leases, calls, self, clock)
+        self.exchange = RecordExchange(context, publishes=not shares_store)
+        self.adoption = AdoptionService(context, self.exchange, node=node, owner=owner)
         self._node = node
         self._store = store
         self._providers = providers

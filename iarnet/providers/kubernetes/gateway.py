@@ -3,11 +3,17 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 
 import structlog
 
-from iarnet.errors import GatewayError, GatewayRefused, GatewayUnavailable, IarnetError, NotFound
+from iarnet.errors import (
+    GatewayError,
+    GatewayRefused,
+    IarnetError,
+    NotFound,
+    translate_gateway_errors,
+)
 from iarnet.models.domains import Domain
 from iarnet.models.instance import Instance, InstanceSpec
 from iarnet.models.traffic import (
@@ -404,22 +410,12 @@ class KubernetesGateway:
         except GatewayRefused as error:
             refusals[host] = error
 
-    @contextmanager
-    def _translate_errors(self) -> Iterator[None]:
-        """Raise only the errors of the `Gateway` contract, with Kubernetes' own reason."""
-        try:
-            yield
-        except GatewayError:
-            raise
-        except IarnetError as error:
-            raised = GatewayUnavailable if error.retryable else GatewayRefused
-            raise raised(error.message, where=error.where, hint=error.hint) from error
-        except TimeoutError:
-            raise GatewayUnavailable(
-                f"The Services on {self._provider_id} were not updated in time.",
-                where=self._provider_id,
-                hint=f"Check the cluster with `iarnet providers test {self._provider_id}`.",
-            ) from None
+    def _translate_errors(self) -> AbstractContextManager[None]:
+        return translate_gateway_errors(
+            timeout_message=f"The Services on {self._provider_id} were not updated in time.",
+            where=self._provider_id,
+            timeout_hint=f"Check the cluster with `iarnet providers test {self._provider_id}`.",
+        )
 
 
 def _with_address(service: Service, address: str) -> Service:

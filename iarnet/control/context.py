@@ -1,0 +1,23 @@
+"""What the exchange of control records and adoption share."""
+
+from dataclasses import dataclass
+
+from iarnet.control.base import ControlHost
+from iarnet.network.base import PeerCalls
+from iarnet.secrets.base import SecretStore
+from iarnet.sharing.controllers import ControlTable
+from iarnet.sharing.leases import LeaseService
+from iarnet.store.base import Clock, Store
+
+
+@dataclass(frozen=True)
+class ControlContext:
+    """One node's storage, leases and connections to other members."""
+
+    store: Store
+    secrets: SecretStore
+    table: ControlTable
+    leases: LeaseService
+    calls: PeerCalls
+    host: ControlHost
+    clock: Clock
