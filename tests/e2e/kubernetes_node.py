@@ -37,7 +37,7 @@ def run_cluster_node(directory: Path, cluster: KubernetesCluster, **settings: st
 
 
 def get_when_routed(url: str) -> httpx.Response:
-    """Return the first response from a node port. kube-proxy routes it only some time after a pod is ready."""
+    """Return the first response from a node port. kube-proxy routes it to a replacement pod only after a delay."""
 
     def try_request() -> list[httpx.Response]:
         try:

@@ -10,8 +10,8 @@ import pytest
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL, REVISION_LABEL
 from iarnet.runtime.fault_injection import FAULT_POINTS
 from tests.e2e.busybox import SERVE, application, server, worker
-from tests.e2e.harness import until
-from tests.e2e.kubernetes_node import CONTROLLERS, count_objects, get_when_routed, list_objects, run_cluster_node
+from tests.e2e.harness import HTTP, until
+from tests.e2e.kubernetes_node import CONTROLLERS, count_objects, list_objects, run_cluster_node
 from tests.e2e.leftovers import read_column
 from tests.e2e.test_fault_points import APP, Scenario, Stage, assert_no_run_failed, has_ended, run_stage
 from tests.kubernetes_cluster import KubernetesCluster
@@ -48,7 +48,7 @@ def assert_serving(scenario: Any, word: str) -> None:
 
     until(lambda: len(list_revisions()) == 2, "the objects of replaced instances are garbage collected")
     assert sorted(read_column(scenario.node, "leases", "instance", APP)) == sorted(scenario.node.instances(APP))
-    assert get_when_routed(scenario.node.address(APP)).text == f"{word}\n"
+    assert HTTP.get(scenario.node.address(APP)).text == f"{word}\n"
 
 
 def deploy_new_commit(scenario: Scenario) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from iarnet.providers.kubernetes.names import COMPONENT_LABEL
 from tests.e2e.busybox import application, server
-from tests.e2e.harness import NodeProcess, until
+from tests.e2e.harness import HTTP, NodeProcess, until
 from tests.e2e.kubernetes_node import count_objects, get_when_routed, list_objects, run_cluster_node
 from tests.e2e.load import generate_load
 from tests.kubernetes_cluster import KubernetesCluster, run_private_cluster
@@ -29,7 +29,7 @@ def test_deploys_and_deletes_an_application(kube: KubernetesCluster, tmp_path: P
     app = "in-cluster"
     with run_cluster_node(tmp_path / "node", kube) as node:
         node.ok("deploy", application(tmp_path / app, server(**STOPS_AT_ONCE)).url, "--name", app)
-        assert get_when_routed(node.address(app)).text == "ok\n"
+        assert HTTP.get(node.address(app)).text == "ok\n"
         assert count_objects(kube, node, app, "deployments,pods") == {("Deployment", "web"): 1, ("Pod", "web"): 1}
         node.ok("delete", app, "--yes", "--delete-data")
         assert not count_objects(kube, node, app, "deployments,pods,services")
@@ -51,7 +51,6 @@ def test_application_survives_pod_deletion_and_drain_without_its_node(
             node.instances(app),
         )
         assert url.port
-        get_when_routed(str(url))
         assert node.down() == 0
 
         (deleted,) = find_ready_pods(cluster, node, app, "single")

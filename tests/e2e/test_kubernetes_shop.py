@@ -9,7 +9,7 @@ import pytest
 from iarnet.providers.kubernetes.names import OWNER_LABEL
 from tests.e2e.engine import list_engine_objects
 from tests.e2e.harness import HTTP, NodeProcess, run_node, until
-from tests.e2e.kubernetes_node import CONTROLLERS, count_objects, get_when_routed
+from tests.e2e.kubernetes_node import CONTROLLERS, count_objects
 from tests.e2e.load import generate_load
 from tests.e2e.repository import example
 from tests.kubernetes_cluster import KubernetesCluster
@@ -44,7 +44,7 @@ def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositorie
     }
     url = httpx.URL(node.address(APP, "web"))
     assert url.port
-    assert OLD_TITLE in get_when_routed(str(url)).text
+    assert OLD_TITLE in HTTP.get(url).text
     assert HTTP.get(url.join("/status")).status_code == 200
     order = HTTP.post(url.join("/api/orders"), json={"product": 1}).json()["id"]
 
@@ -67,7 +67,7 @@ def test_shop_life_cycle(node: NodeProcess, kube: KubernetesCluster, repositorie
     node.ok("stop", APP)
     assert not count_objects(kube, node, APP, f"{CONTROLLERS},pods")
     node.ok("start", APP)
-    assert get_when_routed(f"{node.address(APP, 'web')}/api/orders/{order}").json()["id"] == order
+    assert HTTP.get(f"{node.address(APP, 'web')}/api/orders/{order}").json()["id"] == order
 
     node.ok("delete", APP, "--yes", "--delete-data")
     until(lambda: not count_objects(kube, node, APP), "nothing is left in the cluster", 120)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.kubernetes_node import get_when_routed
+from tests.e2e.harness import HTTP
 from tests.kubernetes_cluster import KubernetesCluster
 from workers.process.quickstart import CHECKOUT_DIR
 
@@ -25,7 +25,7 @@ def run(command: str, directory: Path, **variables: str) -> subprocess.Completed
 def assert_shop_works(done: subprocess.CompletedProcess[str]) -> str:
     assert done.returncode == 0, done.stdout + done.stderr
     (url,) = re.findall(r"shop/web: +(\S+)", done.stdout)
-    assert all(get_when_routed(f"{url}/status").json().values())
+    assert all(HTTP.get(f"{url}/status").json().values())
     return str(url)
 
 
