@@ -2,7 +2,7 @@
 
 from api.access import authorize
 from api.context import ApiContext
-from iarnet.errors import AlreadyExists, IarnetError
+from iarnet.errors import AlreadyExists
 from iarnet.models.access import Principal, Resource
 from iarnet.models.provider import ProviderHealth, ProviderRegistration
 
@@ -31,7 +31,7 @@ async def register_provider(
         return await context.add_provider(
             request.model_copy(update={"config": config, "secrets": request.secrets | names})
         )
-    except IarnetError:
+    except Exception:
         if not await _is_registered(context, request.id):
             for name in names.values():
                 await context.secrets.delete(name)

@@ -211,6 +211,7 @@ def _validate_url(url: str) -> str:
     try:
         parts = urlsplit(url)
         host, _ = parts.hostname or "", parts.port
+        host.encode("idna")  # as the resolver does, which refuses empty and long labels
         is_secure = parts.scheme == "https" or (parts.scheme == "http" and is_loopback(host))
         is_valid = is_secure and bool(re.fullmatch(r"[\w.:-]+", host, re.ASCII)) and not re.search(r"[@?#\s]", url)
     except ValueError:

@@ -113,7 +113,9 @@ def _load_document(text: str) -> dict[Any, Any]:
         if any(isinstance(event, yaml.AliasEvent) for event in yaml.parse(text, yaml.SafeLoader)):
             raise _invalid("The kubeconfig uses YAML aliases.", "Expand them with `kubectl config view --raw`.")
         document = yaml.safe_load(text)
-    except (yaml.YAMLError, ValueError, RecursionError) as error:
+    except InvalidInput:
+        raise
+    except Exception as error:  # a tag such as !!bool fails with whatever its conversion raises
         # The parser's message quotes the text, which may be a credential.
         mark = getattr(error, "problem_mark", None)
         raise _invalid("The kubeconfig is not valid YAML" + (f" at line {mark.line + 1}." if mark else ".")) from None
