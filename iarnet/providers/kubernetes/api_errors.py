@@ -18,6 +18,11 @@ from iarnet.providers.kubernetes.kinds import Object
 class PermissionMissing(ProviderRefused):
     """The cluster's RBAC rules do not allow the request."""
 
+    @property
+    def code(self) -> str:
+        """The code of the base class, because clients know only the classes in `iarnet.errors`."""
+        return ProviderRefused.__name__
+
 
 class ResourceVersionExpired(ProviderError):
     """The API server cannot serve the requested resource version, so the client must list again."""

@@ -10,6 +10,7 @@ import socket
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, Protocol
+from urllib.parse import urlsplit
 
 from iarnet.errors import NotFound, ProviderRefused, ProviderUnavailable
 from iarnet.providers.kubernetes.api_errors import translate_connection_error, translate_status
@@ -387,6 +388,9 @@ class KubernetesClient:
                 configuration = await self._load_configuration()
                 # Every watch and log stream holds a connection, so a bounded pool would starve other requests.
                 configuration.connection_pool_maxsize = 0
+                # With `trust_env`, aiohttp would send the password in the user's ~/.netrc to any registered server.
+                configuration.client_session_kwargs = {"trust_env": False}
+                configuration.proxy = configuration.proxy or _find_proxy(configuration.host)
                 try:
                     self._api = await asyncio.to_thread(create_api, configuration)
                 except OSError as error:
@@ -428,6 +432,14 @@ def _import_api_client() -> type["ApiClient"]:
     return ApiClient
 
 
+def _find_proxy(url: str) -> str | None:
+    """Return the proxy that `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` select for a URL."""
+    from urllib.request import getproxies, proxy_bypass
+
+    parts = urlsplit(url)
+    return None if proxy_bypass(parts.hostname or "") else getproxies().get(parts.scheme)
+
+
 def _create_session(api: "ApiClient") -> "aiohttp.ClientSession":
     """Create a session for one WebSocket. The official one cannot close stdin or set the TLS server name."""
     import aiohttp
@@ -435,7 +447,6 @@ def _create_session(api: "ApiClient") -> "aiohttp.ClientSession":
     return aiohttp.ClientSession(
         connector=aiohttp.TCPConnector(ssl=api.rest_client.ssl_context),
         timeout=aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT_S),
-        trust_env=True,
     )
 
 

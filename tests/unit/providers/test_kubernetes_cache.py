@@ -2,7 +2,9 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import nullcontext
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -61,6 +63,26 @@ async def test_callers_share_one_paged_list_and_watch(api_server: FakeApiServer,
     assert [request.verb for request in api_server.requests] == ["list", "list", "watch"]
     # With a resource version, even 0, the server may answer from an outdated cache.
     assert "resourceVersion" not in api_server.requests[0].query
+
+
+async def test_netrc_of_the_node_is_ignored(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "netrc").write_text("default login ann password hunter2")
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    assert await cluster.client.get_version() == "v1.34.0"
+
+
+@pytest.mark.parametrize("bypassed", ["", "127.0.0.1"])
+async def test_proxy_variables_apply(cluster: Cluster, monkeypatch: pytest.MonkeyPatch, bypassed: str) -> None:
+    monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", bypassed)
+    with nullcontext() if bypassed else pytest.raises(ProviderUnavailable, match=r"127\.0\.0\.1:1 "):
+        await cluster.client.get_version()
+
+
+def test_missing_permission_has_a_code_that_clients_know() -> None:
+    assert PermissionMissing("denied").details()["code"] == "ProviderRefused"
 
 
 async def test_renewal_continues_from_a_bookmark(api_server: FakeApiServer, cluster: Cluster) -> None:
