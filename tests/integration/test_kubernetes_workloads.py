@@ -376,7 +376,9 @@ async def test_terminating_namespace(harness: KubernetesHarness) -> None:
         shared = harness.restarted(namespace=harness.namespace, namespace_per_app=False)
         with pytest.raises(Conflict, match="being terminated"):
             await shared.deploy(build_spec(harness))
-        assert "example.com/hold" in await fail_to_deploy(harness, build_spec(harness), Conflict)
+        # The Service of `db` is missing, as it is in any terminating namespace.
+        spec = build_spec(harness, gateway_hosts={"db": 0})
+        assert "example.com/hold" in await fail_to_deploy(harness, spec, Conflict)
     finally:
         await harness.client.patch(kinds.CONFIG_MAP, harness.namespace, "blocker", {"metadata": {"finalizers": None}})
 
@@ -411,3 +413,22 @@ async def test_foreign_object_with_our_name(harness: KubernetesHarness, kind: st
             await harness.provider.release(harness.app, 1, ("web/data",))
     await harness.provider.release(harness.app, 1)
     assert await harness.client.get(kinds.get_kind(foreign), namespace, name) == foreign
+
+
+@pytest.mark.parametrize("kind", ["Secret", "PersistentVolumeClaim"])
+async def test_object_of_another_application_with_our_name(harness: KubernetesHarness, kind: str) -> None:
+    spec = build_spec(harness, volumes=(DATA,), env=(EnvVar(name="KEY", secret="x"),))
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Pi"}}}
+    name, fields = {
+        "Secret": (harness.names.controller(spec.name), {"stringData": {"theirs": "x"}}),
+        "PersistentVolumeClaim": (harness.names.claim(harness.app, "web/data"), {"spec": claim}),
+    }[kind]
+    harness.kube.delete_later("namespace", harness.namespace)
+    namespace = await ensure_namespace(harness.cluster, harness.app)
+    metadata = {"name": name, "namespace": namespace, "labels": harness.names.labels("victim")}
+    theirs = await harness.client.create({"apiVersion": "v1", "kind": kind, "metadata": metadata, **fields})
+    assert "belongs to another application" in await fail_to_deploy(harness, spec, SpecMismatch)
+    assert await harness.client.get(kinds.get_kind(theirs), namespace, name) == theirs
+    if kind == "PersistentVolumeClaim":
+        await harness.provider.release(harness.app, 1, ("web/data",))
+        assert await harness.client.get(kinds.get_kind(theirs), namespace, name) == theirs

@@ -42,7 +42,7 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
     """Create the claim of a volume unless it exists. An existing claim keeps its size and class.
 
     Raises:
-        SpecMismatch: A claim without the owner's label has its name.
+        SpecMismatch: A claim without the owner's label, or of another application, has its name.
         VolumeUnavailable: The claim is being deleted.
     """
     names, options, key = cluster.names, cluster.options, mount.key
@@ -60,7 +60,9 @@ async def ensure_claim(cluster: Cluster, spec: InstanceSpec, mount: VolumeMount)
         },
     }
     watch = await cluster.watch(kinds.PERSISTENT_VOLUME_CLAIM)
-    claim = watch.get(namespace, name) or await cluster.create_owned(manifest)
+    claim = watch.get(namespace, name)
+    if claim is None or not names.belongs_to(claim, spec.app):
+        claim = await cluster.create_owned(manifest)
     if is_terminating(claim):
         raise VolumeUnavailable(
             f"The claim of volume {key} is being deleted.",

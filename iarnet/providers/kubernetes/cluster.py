@@ -5,7 +5,7 @@ from iarnet.errors import AlreadyExists, SpecMismatch
 from iarnet.providers.kubernetes.cache import Watch, WatchCache
 from iarnet.providers.kubernetes.client import KubernetesClient
 from iarnet.providers.kubernetes.kinds import Kind, Object, get_kind
-from iarnet.providers.kubernetes.names import KubernetesNames
+from iarnet.providers.kubernetes.names import APP_LABEL, KubernetesNames
 
 
 class Cluster:
@@ -28,19 +28,16 @@ class Cluster:
         Unlike server-side apply, creation cannot take over an object that someone else creates at the same time.
 
         Raises:
-            SpecMismatch: An object without the owner's label has the name.
+            SpecMismatch: An object without the owner's label, or of another application, has the name.
         """
-        kind, metadata = get_kind(manifest), manifest["metadata"]
         try:
             return await self.client.create(manifest)
         except AlreadyExists:
-            existing = await self.get_owned(kind, metadata.get("namespace"), metadata["name"])
-            return existing or await self.client.create(manifest)
+            return await self._get_existing(manifest) or await self.client.create(manifest)
 
     async def apply_owned(self, manifest: Object) -> Object:
-        """Create or update an object by server-side apply. Raises `SpecMismatch` if it is not the owner's."""
-        kind, metadata = get_kind(manifest), manifest["metadata"]
-        existing = await self.get_owned(kind, metadata.get("namespace"), metadata["name"])
+        """Create or update an object by server-side apply. Raises `SpecMismatch` as `create_owned` does."""
+        metadata, existing = manifest["metadata"], await self._get_existing(manifest)
         precondition = {"uid": existing["metadata"]["uid"]} if existing else {}
         return await self.client.apply(manifest | {"metadata": metadata | precondition})
 
@@ -75,6 +72,17 @@ class Cluster:
         """Stop all watches and close all connections."""
         await self.cache.aclose()
         await self.client.aclose()
+
+    async def _get_existing(self, manifest: Object) -> Object | None:
+        metadata = manifest["metadata"]
+        found = await self.get_owned(get_kind(manifest), metadata.get("namespace"), metadata["name"])
+        if found and not self.names.belongs_to(found, (metadata.get("labels") or {}).get(APP_LABEL, "")):
+            raise SpecMismatch(
+                f"{found['kind']} {metadata['name']} already exists and belongs to another application.",
+                where=f"provider {self.provider_id}",
+                hint="It was left unchanged. Rename the component or volume, or import under another name.",
+            )
+        return found
 
 
 def format_describe_command(found: Object) -> str:

@@ -39,6 +39,9 @@ async def create_workload(
         SpecMismatch: A name belongs to an unmanaged object, or to a controller with another spec.
     """
     cluster, names = view.cluster, view.cluster.names
+    # First, because a terminating namespace has lost its Services, and their absence alone would be retried.
+    await ensure_namespace(cluster, spec.app)
+    fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
     mounts = await list_claim_mounts(cluster, spec, image.volume_paths)
     data = await _resolve_data(cluster, spec, image, secrets)
     template = build_pod_template(
@@ -46,8 +49,6 @@ async def create_workload(
     )
     add_pod_networking(template, spec, names, await _list_services(cluster, spec.app))
     manifest = build_controller(spec, template, (mount.key for mount in mounts), names)
-    await ensure_namespace(cluster, spec.app)
-    fault_injection.crash_if_fault_armed("kubernetes.namespace.created")
     for mount in mounts:
         await ensure_claim(cluster, spec, mount)
         fault_injection.crash_if_fault_armed("kubernetes.claim.created")

@@ -126,6 +126,13 @@ class KubernetesNames:
         """Return whether an object has the owner's label. Other objects must never be changed or deleted."""
         return bool((manifest["metadata"].get("labels") or {}).get(OWNER_LABEL) == to_label_value(self.owner))
 
+    def belongs_to(self, manifest: Mapping[str, Any], app: str) -> bool:
+        """Return whether an object is one of the owner's application `app`.
+
+        Its name does not prove that: the hash is short enough for a repository to choose names that collide.
+        """
+        return self.owns(manifest) and manifest["metadata"]["labels"].get(APP_LABEL, "") == to_label_value(app)
+
     def _build(self, readable: str, *identity: str, length: int = MAX_LABEL_LENGTH) -> str:
         return _append_hash(readable, "\n".join((self.owner, *identity)), length)
 

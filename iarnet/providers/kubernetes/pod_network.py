@@ -10,7 +10,6 @@ from iarnet.models.listen_address import join_host_port
 from iarnet.models.traffic import PENDING_PUBLIC_HOST
 from iarnet.providers.kubernetes.names import (
     ADDRESS_INDEX_LABEL,
-    APP_LABEL,
     COMPONENT_LABEL,
     KubernetesNames,
     build_port_name,
@@ -41,7 +40,7 @@ def add_pod_networking(
     Raises:
         ProviderUnavailable: A Service that the instance needs does not exist or has no address yet.
     """
-    pod, own = template["spec"], [s for s in services if _belongs_to(s, spec.app, names)]
+    pod, own = template["spec"], [s for s in services if names.belongs_to(s, spec.app)]
     container = pod["containers"][0]
     # Service links such as REDIS_PORT=tcp://10.0.0.5:6379 would replace the defaults that applications expect.
     pod["enableServiceLinks"] = False
@@ -59,10 +58,6 @@ def get_load_balancer_host(service: Mapping[str, Any]) -> str:
     """Return the address of a Service's load balancer, or "" if it has none."""
     entries = service.get("status", {}).get("loadBalancer", {}).get("ingress") or ()
     return next((host for entry in entries if (host := entry.get("hostname") or entry.get("ip"))), "")
-
-
-def _belongs_to(service: Mapping[str, Any], app: str, names: KubernetesNames) -> bool:
-    return names.owns(service) and service["metadata"]["labels"].get(APP_LABEL) == app
 
 
 def _resolve_host_names(spec: InstanceSpec, services: Iterable[Mapping[str, Any]]) -> dict[str, str]:

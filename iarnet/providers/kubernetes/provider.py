@@ -150,7 +150,8 @@ class KubernetesProvider(NativeServicesMixin):
         self._admit_epoch(view, app, epoch)
         for key in volumes:
             location = names.namespace(app), names.claim(app, key)
-            if claim := await self.cluster.get_owned(kinds.PERSISTENT_VOLUME_CLAIM, *location):
+            claim = await self.cluster.get_owned(kinds.PERSISTENT_VOLUME_CLAIM, *location)
+            if claim and names.belongs_to(claim, app):
                 await remove_claim(view, claim)
                 fault_injection.crash_if_fault_armed("kubernetes.claim.removed")
         await remove_namespace(self.cluster, app)
