@@ -244,6 +244,7 @@ class PlanningActivities:
         builders = {id for id, state in snapshot.states.items() if state.info.origin == "internal"}
         operations = add_image_pull_operations(operations, snapshot.actual, builders)
         operations = network.add_operations(operations, kept)
+        clusters = {id for id, state in snapshot.states.items() if state.info.capabilities.native_services}
         if not prepare.dry_run:
             await self._reserve(deployment_leases(operations, prepare.deployment.epoch), snapshot)
         return Plan(
@@ -266,7 +267,7 @@ class PlanningActivities:
                 *privilege_notes(revision.components),
                 *describe_clamped_values(revision.components),
                 *unenforced_storage_notes(revision.components),
-                *downtime_notes(operations),
+                *downtime_notes(operations, clusters),
                 *port_handover_notes(operations),
                 *unremovable_instance_notes(
                     (i for i in snapshot.actual if scope is None or i.component in scope), snapshot.unreachable

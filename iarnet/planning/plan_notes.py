@@ -55,8 +55,11 @@ def unenforced_storage_notes(components: Iterable[Component]) -> list[str]:
     ]
 
 
-def downtime_notes(operations: Sequence[Operation]) -> list[str]:
-    """Return a note for each instance that can start only after an old one has stopped."""
+def downtime_notes(operations: Sequence[Operation], clusters: Collection[str]) -> list[str]:
+    """Return a note for each instance that can start only after an old one has stopped.
+
+    `clusters` are the IDs of the providers with native Services, which cannot hold requests.
+    """
     removed = {op.id: op for op in operations if op.kind == "remove"}
     return [
         (
@@ -64,7 +67,7 @@ def downtime_notes(operations: Sequence[Operation]) -> list[str]:
             "because they cannot run at the same time"
             + (
                 "; the gateway holds new requests for about 30 s"
-                if op.spec and op.component in op.spec.gateway_hosts
+                if op.spec and op.component in op.spec.gateway_hosts and op.provider_id not in clusters
                 else ""
             )
         )

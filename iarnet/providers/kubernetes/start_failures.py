@@ -156,7 +156,7 @@ class _Diagnosis:
         is_waiting = "unbound immediate" in message or pod["status"].get("nominatedNodeName")
         if scheduled.get("reason") != "Unschedulable" or is_waiting or self._has_terminating_pods(workload):
             return None
-        problem = f"cannot be scheduled: {format_reason(scheduled).partition(' preemption: ')[0].rstrip('.')}"
+        problem = f"cannot be scheduled: {_format_scheduling_reason(scheduled)}"
         hint = "Request fewer resources, add a node, or correct the provider's `node_selector` and `tolerations`."
         return _Problem(_build_error(InsufficientCapacity, workload, problem, hint), _SETTLE_S)
 
@@ -226,13 +226,19 @@ def _read_detail(status: Object) -> Object:
     return dict(status.get("lastState", {}).get("terminated", {}) if is_backing_off else detail)
 
 
+def _format_scheduling_reason(cause: Object) -> str:
+    """Return a reason without the scheduler's account of how it failed to make room."""
+    reason = format_reason(cause).partition(" preemption: ")[0]
+    return reason.partition(" no new claims to deallocate")[0].rstrip(".")
+
+
 def _build_claim_error(workload: Workload, key: str, claim: Object, cause: Object) -> IarnetError:
     metadata = claim["metadata"]
     hint = (
-        "Create a matching PersistentVolume. Or set the option `storage_class`, and delete the unbound claim with "
-        f"`kubectl delete pvc {metadata['name']} -n {metadata['namespace']}`."
+        "Create a matching PersistentVolume. Or correct the option `storage_class` or the component's `storage`, "
+        f"and delete the unbound claim with `kubectl delete pvc {metadata['name']} -n {metadata['namespace']}`."
     )
-    problem = f"has no storage for its volume {key}: {format_reason(cause).partition(' preemption: ')[0].rstrip('.')}"
+    problem = f"has no storage for its volume {key}: {_format_scheduling_reason(cause)}"
     return _build_error(VolumeUnavailable, workload, problem, hint)
 
 
