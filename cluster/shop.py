@@ -10,8 +10,9 @@ from iarnet.config.settings import load_settings
 from iarnet.models.image import BuildRequest
 from iarnet.models.source import GitSource
 from iarnet.secrets.encrypted_store import EncryptedSecretStore, MemoryCiphertextStore
-from workers.node import create_builder
+from workers.node import utc_now
 from workers.wiring.analysis import create_analyzer, create_source_store
+from workers.wiring.builds import create_builder
 
 APP = "shop"
 PLACEMENT = (
@@ -38,7 +39,7 @@ async def build_images(
         settings = load_settings(None, environment, flags, cwd=Path(directory)).settings
         no_secrets = EncryptedSecretStore(MemoryCiphertextStore(), secrets.token_bytes(32))
         sources = create_source_store(settings, no_secrets, Path(directory) / "sources")
-        builder = create_builder(settings, sources, no_secrets, docker_url)
+        builder = create_builder(settings, sources, no_secrets, utc_now, docker_url)
         git = GitSource(url=repository.as_uri())
         snapshot = await sources.fetch(APP, git, await sources.resolve(git))
         tree = await sources.tree(APP, snapshot.tree)

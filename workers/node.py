@@ -39,11 +39,9 @@ from activities.watches import WatchActivities
 from api.context import ApiContext
 from iarnet.analysis.overrides import apply_overrides
 from iarnet.analysis_service.project_paths import ProjectPathResolver
-from iarnet.builds.docker import DockerBuilder
 from iarnet.builds.image_tags import name_built_image
 from iarnet.builds.pool import BuilderPool
 from iarnet.config.settings import LoadedSettings, Settings
-from iarnet.docker_engine.client import EngineAddress
 from iarnet.errors import PrerequisiteMissing
 from iarnet.gateway.composite import CompositeGateway
 from iarnet.gateway.mesh import GatewayMesh
@@ -85,13 +83,14 @@ from workers.recovery.stale_activities import StaleActivityRecovery, new_worker_
 from workers.temporal import client, log_forwarding, replay, versioning
 from workers.temporal.version_unpinning import run_version_unpin_loop
 from workers.wiring import analysis
+from workers.wiring.builds import create_builder_pool, register_build_methods
 from workers.wiring.certificate_issuers import CertificateIssuers
 from workers.wiring.control import NodeControl
 from workers.wiring.gateways import NodeGateways, create_peer_gateway, open_node_gateways
 from workers.wiring.kubernetes import NodeClusters
 from workers.wiring.local_cluster import ApiProviders, LocalCluster
 from workers.wiring.peer_providers import PeerProviderSupervisor
-from workers.wiring.providers import ProviderSupervisor, list_remote_engines
+from workers.wiring.providers import ProviderSupervisor
 from workers.wiring.providers_readonly import sync_provider_clients
 from workers.wiring.registries import create_registry_client
 from workers.wiring.relays import NodeRelays
@@ -231,6 +230,14 @@ def _create_network(
     from workers.wiring.network import open_network
 
     register_provider_methods(adapters.peer_methods, adapters.sharing.scopes)
+    register_build_methods(
+        adapters.peer_methods,
+        adapters.sharing.scopes,
+        settings,
+        sources=adapters.sources,
+        pool=adapters.builder,
+        clock=utc_now,
+    )
     return open_network(settings, adapters.store, servers, utc_now, adapters.peer_calls, adapters.peer_methods)
 
 
@@ -418,8 +425,8 @@ async def _create_adapters(stack: AsyncExitStack, settings: Settings, environmen
     control.exchange.register(peer_methods)
     BorrowedGateways(sharing.scopes, store.traffic, node_gateways).register(peer_methods)
     stack.push_async_callback(monitors.aclose)
-    builder = BuilderPool(
-        partial(create_builder, settings, sources, secrets), partial(list_remote_engines, providers, store)
+    builder = create_builder_pool(
+        settings, store, sources, secrets, providers=providers, calls=peer_calls, clock=utc_now
     )
     issuers = CertificateIssuers(settings, secrets, utc_now)
     return NodeAdapters(
@@ -474,31 +481,6 @@ def _docker_urls(settings: Settings) -> tuple[str, ...]:
         log.info("local Docker engine disabled", mode=settings.mode, docker_host=settings.docker.host)
         return ()
     return (settings.docker.host,) if settings.docker.host else default_docker_sockets(Path.home(), os.getuid())
-
-
-def create_builder(
-    settings: Settings, sources: GitSourceStore, secrets: EncryptedSecretStore, address: EngineAddress
-) -> DockerBuilder:
-    """Create the image builder of an engine, with the configured limits."""
-    builds = settings.builds
-    return DockerBuilder(
-        address,
-        sources,
-        analysis.create_downloader(settings),
-        clock=utc_now,
-        allowlist=HostAllowlist(builds.allowed_hosts),
-        credentials=RegistryCredentials(secrets).find,
-        frontends=builds.frontends,
-        network=builds.network,
-        args=builds.args,
-        base_images=builds.base_images,
-        ca_bundle=builds.ca_bundle,
-        proxy=builds.proxy,
-        timeout_s=builds.timeout_s,
-        min_free_bytes=settings.system_reserve.storage_bytes,
-        data_dir=settings.data_dir,
-        redact=secrets.redact,
-    )
 
 
 def _create_monitor(

@@ -203,7 +203,8 @@ class RevisionPlacer:
 
     def _list_build_architectures(self) -> tuple[str, ...]:
         active = (state.info for state in self._candidates if state.status == "active")
-        return tuple({i.architecture for i in active if i.origin == "internal" or i.is_remote_engine} - {""})
+        builders = (i for i in active if i.origin == "internal" or i.is_remote_engine or i.is_peer_builder)
+        return tuple({info.architecture for info in builders} - {""})
 
 
 def _describe_workload(revision: Revision, name: str) -> tuple[object, ...]:

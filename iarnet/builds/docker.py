@@ -1,7 +1,6 @@
 """An image builder that uses the BuildKit built into a Docker engine."""
 
 import asyncio
-import posixpath
 import tempfile
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing, asynccontextmanager, suppress
@@ -13,13 +12,7 @@ from weakref import WeakValueDictionary
 
 from iarnet.builds.build_log import BuildLog
 from iarnet.builds.buildkit import import_image, run_build
-from iarnet.builds.context import (
-    CONTEXT_DOCKERFILE,
-    dockerignore_exceptions_for_copy,
-    git_stub_files,
-    parse_dockerignore,
-    write_build_context,
-)
+from iarnet.builds.context import CONTEXT_DOCKERFILE, git_stub_files, write_build_context
 from iarnet.builds.disk_space import require_free_space
 from iarnet.builds.dockerfile_compat import (
     FRONTEND_ARG,
@@ -30,10 +23,11 @@ from iarnet.builds.dockerfile_compat import (
 )
 from iarnet.builds.dockerfile_syntax import read_dockerfile
 from iarnet.builds.errors import build_failed_error, build_rejected_error, dockerfile_location
-from iarnet.builds.file_overlay import create_file_overlay_build, ignore_all_except, overlay_base_image
+from iarnet.builds.file_overlay import create_file_overlay_build, overlay_base_image
 from iarnet.builds.image_architectures import ImageArchitectures
 from iarnet.builds.image_resolution import ImageResolver
 from iarnet.builds.image_tags import downloads_image_name, name_built_image
+from iarnet.builds.inputs import BuildInputs, open_build_inputs, split_overlay_build
 from iarnet.docker_engine.client import EngineAddress, connect_docker_engine
 from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, describe_engine_image
 from iarnet.docker_engine.registries import CredentialLookup, find_no_credential, push_image
@@ -42,6 +36,7 @@ from iarnet.models.component import BuildSpec
 from iarnet.models.image import BuildRequest, BuildResult
 from iarnet.models.registry import ImageDescription
 from iarnet.observability.tracing import trace_methods
+from iarnet.providers.base import ImageNamespace
 from iarnet.runtime.ssrf_guard import NO_PRIVATE_HOSTS, HostAllowlist
 from iarnet.sources.base import Downloader, RemoteSource, SourceStore, SourceTree
 
@@ -82,6 +77,7 @@ class DockerBuilder:
         min_free_bytes: Free space that a new build needs on the disks of `data_dir` and of a local engine.
         data_dir: The node's data directory.
         redact: Removes secrets from log lines and errors.
+        namespace: Set for `build_from` on behalf of a borrower, which gets only its own images, tags and caches.
     """
 
     def __init__(
@@ -103,7 +99,9 @@ class DockerBuilder:
         min_free_bytes: int = 0,
         data_dir: Path | None = None,
         redact: Callable[[str], str] = str,
+        namespace: ImageNamespace | None = None,
     ) -> None:
+        self._namespace = namespace
         self._address, self._sources, self._clock = address, sources, clock
         self._architectures = ImageArchitectures(address, allowlist, credentials, clock)
         self._credentials = credentials
@@ -123,17 +121,29 @@ class DockerBuilder:
 
     async def build(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildResult:
         """Build the image unless the engine has it. Concurrent builds of the same image are serialized."""
-        started = asyncio.get_running_loop().time()
         async with self._locks.setdefault(request.image, asyncio.Lock()):
             existing = await self._inspect(request.image)
             if existing and _belongs_to_app(existing, request):
                 return BuildResult(image=request.image, digest=existing["Id"], cached=True, duration_s=0)
-            await self._require_free_space()
+            started = asyncio.get_running_loop().time()
+            await self.require_free_space()
             if request.build.overlay:
-                request = await self._build_overlay_base(request, on_line)
-            log = BuildLog(on_line, redact=self._redact)
-            await self._build_with_timeout(request, log)
-            built = await self._inspect(request.image)
+                base, request = await split_overlay_build(
+                    self._sources, request, args=self._args, base_images=self._base_images
+                )
+                await self.build(base, on_line)
+            async with open_build_inputs(self._sources, request) as inputs:
+                result = await self.build_from(request, inputs, on_line)
+        return result.model_copy(update={"duration_s": asyncio.get_running_loop().time() - started})
+
+    async def build_from(
+        self, request: BuildRequest, inputs: BuildInputs, on_line: Callable[[str], None]
+    ) -> BuildResult:
+        """Build the image without reading the source store. The base image of an overlay must exist."""
+        started = asyncio.get_running_loop().time()
+        log = BuildLog(on_line, redact=self._redact)
+        await self._build_with_timeout(request, inputs, log)
+        built = await self._inspect(self._get_tag(request.image))
         if built is None:
             raise BuildFailed(
                 f"Image {request.image} was removed immediately after it was built.",
@@ -200,26 +210,18 @@ class DockerBuilder:
                 with suppress(ImageUnavailable, Conflict):
                     await engine.call(lambda c, name=name: c.remove_image(name))  # type: ignore[misc]
 
-    async def _require_free_space(self) -> None:
+    async def require_free_space(self) -> None:
+        """Raise `InsufficientCapacity` if a disk is too full for a new build."""
         directories = [self._data_dir] if self._data_dir else []
         async with connect_docker_engine(self._address) as engine:
             if engine.connection.local:
                 directories.append(Path((await engine.query(lambda c: c.info()))["DockerRootDir"]))
         await asyncio.to_thread(require_free_space, directories, self._min_free_bytes)
 
-    async def _build_overlay_base(self, request: BuildRequest, on_line: Callable[[str], None]) -> BuildRequest:
-        """Build the image without its overlay, and return the request that adds the overlay to it."""
-        tree = await self._sources.tree(request.app, request.tree)
-        without_overlay = request.build.model_copy(update={"overlay": ()})
-        directory = await asyncio.to_thread(tree.subtree, request.subdir) if request.subdir else tree
-        base_image = await asyncio.to_thread(self.image_name_for, request.app, directory, without_overlay)
-        await self.build(request.model_copy(update={"build": without_overlay, "image": base_image}), on_line)
-        return request.model_copy(update={"build": create_file_overlay_build(base_image, request.build)})
-
-    async def _build_with_timeout(self, request: BuildRequest, log: BuildLog) -> None:
+    async def _build_with_timeout(self, request: BuildRequest, inputs: BuildInputs, log: BuildLog) -> None:
         try:
             async with asyncio.timeout(self._timeout_s):
-                await self._build(request, log)
+                await self._build(request, inputs, log)
         except TimeoutError as error:
             raise BuildFailed(
                 f"The build of {request.component} timed out after {self._timeout_s:g} s at: "
@@ -230,16 +232,22 @@ class DockerBuilder:
                 log=log.finish(),
             ) from error
 
-    async def _build(self, request: BuildRequest, log: BuildLog) -> None:
+    async def _build(self, request: BuildRequest, inputs: BuildInputs, log: BuildLog) -> None:
         async with connect_docker_engine(self._address) as engine:
             version = await engine.query(lambda c: c.version())
             platform = f"{version['Os']}/{version['Arch']}"
             images = ImageResolver(
-                engine, request, platform=platform, allowlist=self._allowlist, credentials=self._credentials, log=log
+                engine,
+                request,
+                platform=platform,
+                allowlist=self._allowlist,
+                credentials=self._credentials,
+                log=log,
+                namespace=self._namespace,
             )
-            dockerfile, ignore = await self._prepare_dockerfile(request, images, platform)
+            dockerfile = await self._prepare_dockerfile(request, inputs.dockerfile, images, platform)
         with tempfile.TemporaryFile() as context:
-            await self._write_context(request, dockerfile, ignore, context)
+            await self._write_context(request, dockerfile, inputs, context)
             async with self._downloads_image(request, dockerfile.downloads, log):
                 try:
                     await run_build(
@@ -260,7 +268,7 @@ class DockerBuilder:
         if not sources:
             yield
             return
-        name = downloads_image_name(request.app, request.image)
+        name = self._name_downloads(request)
         with tempfile.TemporaryFile() as archive:
             for source in sources:
                 log.add_message({"status": f"Downloading {source.label}"})
@@ -282,12 +290,12 @@ class DockerBuilder:
 
     def _build_options(self, request: BuildRequest, dockerfile: AdaptedDockerfile) -> dict[str, Any]:
         args = {k: v for k, v in self._args.items() if k in dockerfile.declared} | request.build.args
-        args[_CACHE_NAMESPACE_ARG] = request.app
+        args[_CACHE_NAMESPACE_ARG] = f"{self._namespace.name}.{request.app}" if self._namespace else request.app
         args.pop(FRONTEND_ARG, None)  # if it is allowed, it has become the `syntax` directive
         if self._proxy:
             args |= dict.fromkeys(_PROXY_VARIABLES, self._proxy)
         return {
-            "tag": request.image,
+            "tag": self._get_tag(request.image),
             "dockerfile": CONTEXT_DOCKERFILE,
             "build_args": args,
             "target": request.build.target,
@@ -296,15 +304,12 @@ class DockerBuilder:
         }
 
     async def _prepare_dockerfile(
-        self, request: BuildRequest, images: ImageResolver, platform: str
-    ) -> tuple[AdaptedDockerfile, list[str]]:
-        """Return the Dockerfile for the engine and the ignore patterns, once all of its images are checked."""
+        self, request: BuildRequest, text: str, images: ImageResolver, platform: str
+    ) -> AdaptedDockerfile:
+        """Return the Dockerfile for the engine, once all of its images are checked."""
         if request.build.overlay:
-            text = request.build.dockerfile_inline or ""
-            await images.check_built_image(overlay_base_image(request.build))
-            return AdaptedDockerfile(text), ignore_all_except(source for source, _ in request.build.overlay)
-        tree = await self._sources.tree(request.app, request.tree)
-        text, ignore = await asyncio.to_thread(_read_dockerfile, tree, request)
+            base = await images.resolve_built_image(overlay_base_image(request.build))
+            return AdaptedDockerfile(create_file_overlay_build(base, request.build).dockerfile_inline or "")
         options = DockerfileOptions(
             where=dockerfile_location(request),
             args=self._args | request.build.args,
@@ -312,68 +317,41 @@ class DockerBuilder:
             frontends=self._frontends,
             preamble=DockerfileStagePreamble(_CA_FILE, _CA_TARGET, _CA_VARIABLES) if self._ca_bundle else None,
             platform=platform,
-            downloads_image=downloads_image_name(request.app, request.image),
+            downloads_image=self._name_downloads(request),
+            cache_scope=self._namespace.name if self._namespace else "",
         )
         parsed = await asyncio.to_thread(read_dockerfile, text, options.where)
         # The first pass finds the images. The second can use their environment variables in `ADD` URLs.
         resolved = await images.resolve(await asyncio.to_thread(adapt_dockerfile_for_engine, parsed, options))
-        return await asyncio.to_thread(adapt_dockerfile_for_engine, parsed, replace(options, images=resolved)), ignore
+        return await asyncio.to_thread(adapt_dockerfile_for_engine, parsed, replace(options, images=resolved))
 
     async def _write_context(
-        self, request: BuildRequest, dockerfile: AdaptedDockerfile, ignore: list[str], context: IO[bytes]
+        self, request: BuildRequest, dockerfile: AdaptedDockerfile, inputs: BuildInputs, context: IO[bytes]
     ) -> None:
-        directory = posixpath.normpath(posixpath.join(request.subdir, request.build.context))
         extra = {_CA_FILE: self._ca_bundle.read_bytes()} if self._ca_bundle else {}
         extra |= git_stub_files(dockerfile.text, request.tree)
-        mtime = self._clock().timestamp()
-        with tempfile.TemporaryFile() as archive:
-            async for chunk in self._sources.archive(request.app, request.tree, directory):
-                await asyncio.to_thread(archive.write, chunk)
-            archive.seek(0)
-            await asyncio.to_thread(
-                write_build_context,
-                archive,
-                context,
-                dockerfile=dockerfile.text,
-                ignore=ignore,
-                extra=extra,
-                mtime=mtime,
-            )
+        await asyncio.to_thread(
+            write_build_context,
+            inputs.archive,
+            context,
+            dockerfile=dockerfile.text,
+            ignore=inputs.ignore,
+            extra=extra,
+            mtime=self._clock().timestamp(),
+        )
         context.seek(0)
+
+    def _get_tag(self, image: str) -> str:
+        return self._namespace.get_tag(image) if self._namespace else image
+
+    def _name_downloads(self, request: BuildRequest) -> str:
+        name = downloads_image_name(request.app, request.image)
+        # With a space, it is not a name under which the borrower can send an image.
+        return self._namespace.get_tag(f"downloads {name}") if self._namespace else name
 
     async def _inspect(self, image: str) -> dict[str, Any] | None:
         async with connect_docker_engine(self._address) as engine:
             return await engine.inspect_image(image)
-
-
-def _read_dockerfile(tree: SourceTree, request: BuildRequest) -> tuple[str, list[str]]:
-    """Return the Dockerfile and the ignore patterns. `NAME.dockerignore` takes precedence over the context's file."""
-    root = tree.subtree(request.subdir) if request.subdir else tree
-    build = request.build
-    path = build.dockerfile or posixpath.join(build.context, "Dockerfile")
-    text = build.dockerfile_inline if build.dockerfile_inline is not None else _read_text(root, path)
-    if text is None:
-        raise BuildFailed(
-            f"Dockerfile {path!r} was not found in the repository.",
-            where=path,
-            hint="Check the Dockerfile's path, which is relative to the application's directory.",
-            component=request.component,
-        )
-    specific_ignore = _read_text(root, f"{path}.dockerignore") if build.dockerfile_inline is None else None
-    ignore = (
-        specific_ignore
-        if specific_ignore is not None
-        else _read_text(root, posixpath.join(build.context, ".dockerignore"))
-    )
-    patterns = parse_dockerignore(ignore or "")
-    return text, patterns + (
-        dockerignore_exceptions_for_copy(text) if patterns and build.dockerfile_inline is not None else []
-    )
-
-
-def _read_text(tree: SourceTree, path: str) -> str | None:
-    content = tree.read(posixpath.normpath(path))
-    return None if content is None else content.decode("utf-8", "replace")
 
 
 def _belongs_to_app(existing: dict[str, Any], request: BuildRequest) -> bool:

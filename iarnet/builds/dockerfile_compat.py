@@ -113,6 +113,7 @@ class DockerfileOptions:
         platform: The engine's operating system and architecture, which define variables such as `TARGETARCH`.
         images: The images that have been resolved. Any other is written as it is named.
         downloads_image: The image that will hold the remote `ADD` sources.
+        cache_scope: Letters and digits that keep the cached `RUN` steps apart from those of every other scope.
     """
 
     where: str
@@ -123,6 +124,7 @@ class DockerfileOptions:
     platform: str = "linux/amd64"
     images: Mapping[ImageUse, ResolvedImage] = field(default_factory=dict)
     downloads_image: str = "downloads"
+    cache_scope: str = ""
 
 
 def adapt_dockerfile_for_engine(dockerfile: Dockerfile, options: DockerfileOptions) -> AdaptedDockerfile:
@@ -309,6 +311,9 @@ class _Adapter:
         text = format_instruction(
             "FROM", [f"--platform={platform}"] if platform else [], [name, *rest], as_json=False
         )
+        if self._options.cache_scope:
+            # A step's variables are part of its cache key. A Dockerfile can change a value, but not remove a name.
+            text += f"\nARG IARNET_SCOPE_{self._options.cache_scope}=1"
         preamble = self._options.preamble
         return f"{text}\n{preamble.text(copy=not parent and name != 'scratch')}" if preamble else text
 

@@ -17,7 +17,7 @@ def create_file_overlay_build(base_image: str, build: BuildSpec) -> BuildSpec:
 
 def overlay_base_image(build: BuildSpec) -> str:
     """Return the base image of a build that `create_file_overlay_build` returned."""
-    return (build.dockerfile_inline or "").split()[1]
+    return (build.dockerfile_inline or "").partition("\n")[0].removeprefix("FROM ")
 
 
 def ignore_all_except(paths: Iterable[str]) -> list[str]:

@@ -26,6 +26,7 @@ from iarnet.errors import (
     ProviderUnavailable,
 )
 from iarnet.models.image import BuildRequest
+from iarnet.providers.base import ImageNamespace
 from iarnet.runtime.ssrf_guard import HostAllowlist
 
 _MAX_IMAGES = 100
@@ -41,7 +42,7 @@ class ImageResolver:
     An image that can't be pulled may belong to an unused stage, so it is not an error yet. It resolves to a name that
     exists nowhere: BuildKit must not try again, because it might get an image that was never checked.
 
-    `platform` is the engine's, such as `linux/amd64`.
+    `platform` is the engine's, such as `linux/amd64`. With a `namespace`, all images come from there.
     """
 
     def __init__(
@@ -53,7 +54,9 @@ class ImageResolver:
         allowlist: HostAllowlist,
         credentials: CredentialLookup,
         log: BuildLog,
+        namespace: ImageNamespace | None = None,
     ) -> None:
+        self._namespace = namespace
         self._engine, self._request, self._platform = engine, request, platform
         self._allowlist, self._credentials, self._log = allowlist, credentials, log
         self._resolved: dict[ImageUse, ResolvedImage] = {}
@@ -73,10 +76,14 @@ class ImageResolver:
         await self._check_triggers("an earlier stage", dockerfile.triggers, dockerfile.stages)
         return self._resolved
 
-    async def check_built_image(self, name: str) -> None:
-        """Check the `ONBUILD` instructions of an image that was built for this application. Raises as `resolve`."""
-        image = await self._inspect(name) or {}
+    async def resolve_built_image(self, name: str) -> str:
+        """Return the reference to one of this application's built images, once it is checked. Raises as `resolve`."""
+        if self._namespace:
+            name, image = await self._namespace.pin_image(name)
+        else:
+            image = await self._inspect(name) or {}
         await self._check_triggers("the Dockerfile", (image.get("Config") or {}).get("OnBuild") or (), ())
+        return name
 
     async def _resolve(self, use: ImageUse, stages: Collection[str]) -> ResolvedImage:
         if use in self._resolved:
@@ -101,6 +108,11 @@ class ImageResolver:
     async def _fetch(self, use: ImageUse) -> tuple[str, dict[str, Any]]:
         """Return a reference to the image on the engine and its `docker inspect` data, pulling it if necessary."""
         platform = use.platform or self._platform
+        if self._namespace:
+            reference, pinned = await self._namespace.pin_image(use.name)
+            if not _is_for_platform(pinned, platform):
+                raise ImageUnavailable(f"The peer does not have the image for {platform}.")
+            return reference, pinned
         image = await self._inspect(use.name)
         if image is None and not use.platform:
             image = await self._pull(use.name, "")

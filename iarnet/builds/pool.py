@@ -1,11 +1,14 @@
-"""The Docker engines on which a node builds: its own, and otherwise those of its registered providers."""
+"""The Docker engines on which a node builds: its own, and otherwise those of registered providers or peers."""
 
+import asyncio
 import copy
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass
+from weakref import WeakValueDictionary
 
 from iarnet.builds.docker import DockerBuilder
+from iarnet.builds.peer import PeerBuilder
 from iarnet.docker_engine.client import EngineAddress
 from iarnet.errors import ImageUnavailable, PrerequisiteMissing, ProviderUnavailable
 from iarnet.models.image import BuildRequest, BuildResult, can_execute, is_locally_built
@@ -14,10 +17,15 @@ from iarnet.models.registry import ImageDescription
 
 @dataclass(frozen=True)
 class BuildEngine:
-    """An engine that may build. `is_active` is false while its provider is unreachable or draining."""
+    """An engine that may build.
+
+    Attributes:
+        address: For a peer's engine, the builder that reaches it.
+        is_active: False while its provider is unreachable or draining.
+    """
 
     provider_id: str
-    address: EngineAddress
+    address: EngineAddress | PeerBuilder
     architecture: str
     is_active: bool = True
 
@@ -29,7 +37,7 @@ class BuilderPool:
 
     Args:
         create: Returns the builder for an engine.
-        list_remote: Returns the registered engines, in a stable order.
+        list_remote: Returns the registered engines and those of peers, in order of preference.
     """
 
     def __init__(
@@ -42,6 +50,7 @@ class BuilderPool:
         self._local: BuildEngine | None = None
         self._builders: dict[str, tuple[EngineAddress, DockerBuilder]] = {}
         self._architecture = ""
+        self._target_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
 
     def use_local_engine(self, engine: BuildEngine) -> None:
         """Prefer this engine from now on. A node may find it after startup."""
@@ -103,7 +112,14 @@ class BuilderPool:
 
     async def push_image(self, image: str, target: str) -> None:
         """Push an image from the engine that has it. See `ImagePublisher`."""
-        await (await self._require_holder(image)).push_image(image, target)
+        holder = await self._require_holder(image)
+        async with self.lock_target(target):
+            await holder.push_image(image, target)
+
+    def lock_target(self, target: str) -> asyncio.Lock:
+        """Return the lock for a name that an engine has during a push, whether for this node or for a borrower."""
+        # The rest of a name has several spellings, such as with and without `docker.io/`.
+        return self._target_locks.setdefault(target.rpartition("/")[2], asyncio.Lock())
 
     async def export_image(self, image: str) -> AsyncIterator[bytes]:
         """Stream the image as a `docker save` archive. Raises `ImageUnavailable` if no engine has it."""
@@ -122,7 +138,7 @@ class BuilderPool:
             where=component,
             component=component,
             hint="Start Docker on this machine, set docker.host, or connect an engine with `iarnet providers add`. "
-            "Peers and clusters do not build images.",
+            "To build on a peer, set sharing.builds on that node, and run `iarnet network trust NODE` on this one.",
         )
 
     async def _choose_engine(self, engines: Sequence[BuildEngine], image: str) -> BuildEngine:
@@ -133,13 +149,13 @@ class BuilderPool:
                     return engine
         return engines[0]
 
-    async def _require_holder(self, image: str) -> DockerBuilder:
+    async def _require_holder(self, image: str) -> DockerBuilder | PeerBuilder:
         if holder := await self._find_holder(image):
             return holder
         hint = "Deploy the application to build it."
         raise ImageUnavailable(f"Image {image} was not found on a build engine.", where=image, hint=hint)
 
-    async def _find_holder(self, image: str) -> DockerBuilder | None:
+    async def _find_holder(self, image: str) -> DockerBuilder | PeerBuilder | None:
         """Find the engine that has an image. Raises `ProviderUnavailable` if an unreachable one may have it."""
         failure = None
         for engine in await self._list_sources(image):
@@ -157,7 +173,9 @@ class BuilderPool:
     async def _list_sources(self, image: str) -> list[BuildEngine]:
         local = [self._local] if self._local else []
         if not is_locally_built(image):
-            return local or [engine for engine in await self._list_suitable_remote() if engine.is_active]
+            remote = [] if local else await self._list_suitable_remote()
+            # A peer hands out only what it has built.
+            return local or [each for each in remote if each.is_active and not isinstance(each.address, PeerBuilder)]
         return [*filter(self._is_suitable, local), *await self._list_suitable_remote()]
 
     async def _list_suitable_remote(self) -> list[BuildEngine]:
@@ -166,8 +184,10 @@ class BuilderPool:
     def _is_suitable(self, engine: BuildEngine) -> bool:
         return not self._architecture or can_execute(self._architecture, engine.architecture)
 
-    def _get_builder(self, engine: BuildEngine) -> DockerBuilder:
+    def _get_builder(self, engine: BuildEngine) -> DockerBuilder | PeerBuilder:
         """Return the engine's builder, which is kept because it serializes builds of the same image."""
+        if isinstance(engine.address, PeerBuilder):
+            return engine.address
         address, builder = self._builders.get(engine.provider_id, (None, None))
         if builder is None or address != engine.address:
             builder = self._create(engine.address)

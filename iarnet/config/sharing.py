@@ -30,6 +30,14 @@ class SharingSettings(Value):
         default=("docker.io", "ghcr.io", "quay.io", "registry.k8s.io", "mcr.microsoft.com"),
         description="registries from which peers may pull, in addition to those in `builds.allowed_hosts`",
     )
+    builds: bool = Field(
+        default=False,
+        description="build images for peers; no lease limits the CPU, memory, processes or disk of their build steps",
+    )
+    concurrent_builds: int = Field(default=2, ge=1, description="builds that each peer may run at a time")
+    build_context_bytes: SizeBytes = Field(
+        default=GIB, gt=0, alias="build_context", description="maximum size of the context of a peer's build"
+    )
     abandon_after_s: float = Field(
         default=86400.0,
         ge=1,

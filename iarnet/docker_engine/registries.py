@@ -110,9 +110,16 @@ async def inspect_distribution(
 
 
 async def push_image(
-    engine: DockerEngineClient, image: str, target: str, credential: RegistryCredential | None
+    engine: DockerEngineClient,
+    image: str,
+    target: str,
+    credential: RegistryCredential | None,
+    *,
+    use_login: bool = True,
 ) -> None:
     """Push an image under the name `target`, which the engine has only for the duration of the push.
+
+    Without `credential`, it is pushed as the user of `docker login` if `use_login`, or else anonymously.
 
     Raises:
         ImageUnavailable: The registry refused the push.
@@ -122,7 +129,8 @@ async def push_image(
 
     def start(client: docker.APIClient) -> BlockingStream[Any]:
         # The engine requires the header even for an anonymous push.
-        headers = _build_auth_headers(client, repository, credential) or {_AUTH_HEADER: encode_header({})}
+        headers = _build_auth_headers(client, repository, credential) if credential or use_login else {}
+        headers = headers or {_AUTH_HEADER: encode_header({})}
         path = f"/images/{repository}/push"
         return open_engine_stream(
             client, "POST", path, read_json_messages, strict=True, params={"tag": tag}, headers=headers

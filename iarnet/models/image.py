@@ -47,6 +47,15 @@ class BuildRequest(Value):
     architectures: tuple[str, ...] = ()
 
 
+class PeerBuildRequest(Value):
+    """A build for a peer, which has no source: the Dockerfile's text, and the borrower's `builds` settings."""
+
+    request: BuildRequest = Field(repr=False)
+    dockerfile: str
+    args: dict[str, str] = Field(default={}, repr=False)
+    base_images: dict[str, str] = {}
+
+
 class BuildResult(Value):
     """Result of a build. `cached` means that the image already existed; `log` holds the last output lines."""
 

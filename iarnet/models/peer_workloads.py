@@ -57,10 +57,11 @@ class Refusal(NamedTuple):
 
 
 def describe_shared_capabilities(
-    capabilities: ProviderCapabilities, limit: Resources, host_ports: range
+    capabilities: ProviderCapabilities, limit: Resources, host_ports: range, *, builds: bool
 ) -> ProviderCapabilities:
     """Return the capabilities offered to a member that may reserve `limit` and publish `host_ports`."""
     restrictions = {
+        "builds": builds,
         "container_options": PEER_CONTAINER_OPTIONS,
         "gpu": capabilities.gpu and limit.gpu_millis > 0,
         "host_port_range": (host_ports[0], host_ports[-1]),

@@ -37,6 +37,7 @@ class ProviderCapabilities(Value):
         native_services: It implements `NativeServices`: the platform's own services carry its traffic.
         tunnels: Its gateway exchanges traffic with those of other providers, so an application can span them.
         self_healing: The platform probes and restarts instances by itself; see `Instance.is_restarting`.
+        builds: It belongs to a peer that builds images for other members; see `PeerBuilds`.
         host_port_range: The first and last host port that may be published, if a peer's owner sets them.
         lowest_port: The lowest port that the gateway may bind.
     """
@@ -56,6 +57,7 @@ class ProviderCapabilities(Value):
     native_services: bool = False
     tunnels: bool = False
     self_healing: bool = False
+    builds: bool = False
     host_port_range: tuple[_Port, _Port] | None = None
     lowest_port: int = 1
     fencing: Literal["strong", "node", "none"] = "node"
@@ -98,6 +100,13 @@ class ProviderInfo(Value):
     def is_remote_engine(self) -> bool:
         """Whether it is a registered Docker engine, which builds what the local engine cannot."""
         return self.type == "docker" and self.origin != "internal" and not self.node_id
+
+    @property
+    def is_peer_builder(self) -> bool:
+        """Whether this node may build on it. Its owner must be trusted: it could alter code that gets secrets."""
+        return bool(self.node_id and self.capabilities.builds and self.trusted_with_secrets) and not (
+            self.adopted_origin_id
+        )
 
     @property
     def adopted_origin_id(self) -> str:

@@ -45,6 +45,7 @@ class SharingPolicy:
     abandon_after_s: float
     host_ports: range
     network_pool: str
+    builds: bool = False
 
 
 class Scope(Value):

@@ -159,7 +159,12 @@ def _advertise_provider(
         status=state.status,
         architecture=info.architecture[:_MAX_TEXT_LENGTH],
         labels=dict(islice(labels, _MAX_LABELS)),
-        capabilities=describe_shared_capabilities(info.capabilities, share, settings.docker.port_range),
+        capabilities=describe_shared_capabilities(
+            info.capabilities,
+            share,
+            settings.docker.port_range,
+            builds=settings.sharing.builds and info.type == "docker",
+        ),
         share=share,
         total=total,
         # GPUs are reserved, not measured, so their number does not fluctuate.

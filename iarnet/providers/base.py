@@ -6,12 +6,13 @@ Every provider implements `Provider`. The other protocols are optional: a provid
 The contract tests in `tests/contract/` run against every implementation.
 """
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from pathlib import Path
-from typing import IO, Protocol, runtime_checkable
+from typing import IO, Any, Protocol, runtime_checkable
 
 from iarnet.models.component import EnvVar, HealthCheck
 from iarnet.models.edge import DependencyCondition
+from iarnet.models.image import BuildResult, PeerBuildRequest
 from iarnet.models.instance import (
     Instance,
     InstanceSpec,
@@ -23,7 +24,7 @@ from iarnet.models.instance import (
 )
 from iarnet.models.provider import ProviderEvent, ProviderHealth, ProviderInfo, ProviderRegistration, UsageSample
 from iarnet.models.reconciliation import ManagedResource
-from iarnet.models.registry import ImageDescription
+from iarnet.models.registry import ImageDescription, RegistryCredential
 from iarnet.models.resources import Capacity
 from iarnet.models.sharing import ImagePolicy
 from iarnet.models.traffic import AppNetwork
@@ -96,6 +97,51 @@ class BuildEngines(Protocol):
 
     async def require_builder(self, component: str, architecture: str) -> None:
         """Raise `PrerequisiteMissing` unless an engine can build for an architecture."""
+        ...
+
+
+class PeerBuilds(Protocol):
+    """Builds on a peer's provider. Declared by `capabilities.builds`; otherwise every method raises `Forbidden`."""
+
+    async def build(self, build: PeerBuildRequest, context: IO[bytes], on_line: Callable[[str], None]) -> BuildResult:
+        """Build an image from a tar archive of its context. Cancelling the call aborts the build.
+
+        Raises:
+            BuildFailed: The build failed, or exceeds the owner's limit on its time or its context.
+            InsufficientCapacity: The image exceeds the borrower's limit, or the owner's disk is nearly full.
+        """
+        ...
+
+    async def describe_image(self, image: str) -> ImageDescription | None:
+        """Describe a built image, or return None if the peer lacks it."""
+        ...
+
+    def export_image(self, image: str) -> AsyncGenerator[bytes, None]:
+        """Stream a built image as a `docker save` archive."""
+        ...
+
+    async def push_image(self, image: str, target: str, credential: RegistryCredential | None) -> None:
+        """Push a built image under the name `target`. Raises as `ImagePublisher.push_image`."""
+
+    async def remove_images(self, app: str) -> None:
+        """Remove the application's built images that no instance uses."""
+
+
+class ImageNamespace(Protocol):
+    """The images of one borrower on an engine. `name` identifies the borrower, in letters and digits."""
+
+    name: str
+
+    def get_tag(self, image: str) -> str:
+        """Return the engine's tag for the image that the borrower calls `image`."""
+        ...
+
+    async def pin_image(self, image: str) -> tuple[str, dict[str, Any]]:
+        """Fetch an image that the borrower may use. Return a tag that it cannot move, and the image's description.
+
+        Raises:
+            ImageUnavailable: The image is not the borrower's, not shared and not public.
+        """
         ...
 
 

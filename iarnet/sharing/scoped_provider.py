@@ -177,7 +177,9 @@ class ScopedProvider:
         self._owner = scope.owner
         info = scope.partition.shared.info
         policy = scope.leases.policy
-        capabilities = describe_shared_capabilities(info.capabilities, policy.resources, policy.host_ports)
+        capabilities = describe_shared_capabilities(
+            info.capabilities, policy.resources, policy.host_ports, builds=policy.builds
+        )
         self.info = info.model_copy(update={"capabilities": capabilities})
 
     async def capacity(self) -> Capacity:

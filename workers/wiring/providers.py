@@ -29,7 +29,6 @@ from iarnet.monitoring.registry import ProviderMonitorRegistry
 from iarnet.planning.node_selection import is_provider_stale
 from iarnet.providers.base import LOCAL_CLUSTER_ID, Provider
 from iarnet.providers.capabilities import check_provider_access
-from iarnet.providers.docker.provider import DockerProvider
 from iarnet.providers.registry import ProviderRegistry, local_provider_info, registered_provider_info
 from iarnet.runtime import fault_injection
 from iarnet.store.base import Clock, Store
@@ -367,17 +366,6 @@ class ProviderSupervisor:
         states = await self.store.providers.list_states()
         known = next((s for s in states if s.info.id == provider_id), None)
         return bool(known and known.status == "active" and not is_provider_stale(known, self.clock()))
-
-
-async def list_remote_engines(providers: ProviderRegistry, store: Store) -> list[BuildEngine]:
-    """Return the registered Docker providers that are attached to this node, sorted by ID."""
-    engines = [p for p in providers.all() if isinstance(p, DockerProvider) and p.info.is_remote_engine]
-    states = await store.providers.list_states() if engines else ()
-    active = {state.info.id for state in states if state.status == "active"}
-    return [
-        BuildEngine(p.info.id, p.connection, p.info.architecture, p.info.id in active)
-        for p in sorted(engines, key=lambda provider: provider.info.id)
-    ]
 
 
 async def _require_reachable(provider: Provider) -> ProviderHealth:

@@ -54,4 +54,5 @@ def create_sharing_policy(settings: Settings) -> SharingPolicy:
         abandon_after_s=sharing.abandon_after_s,
         host_ports=settings.docker.port_range,
         network_pool=settings.docker.network_pool,
+        builds=sharing.builds,
     )

@@ -2,8 +2,8 @@
 
 import asyncio
 import hashlib
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
+from contextlib import aclosing, suppress
 from fnmatch import fnmatchcase
 from itertools import takewhile
 from tempfile import TemporaryFile
@@ -11,13 +11,25 @@ from typing import IO, Any
 from urllib.parse import urlsplit
 
 from iarnet.docker_engine.client import DockerEngineClient
-from iarnet.docker_engine.image_ownership import APP_LABEL, BORROWED_IMAGE_PREFIX, find_image_access_problem
+from iarnet.docker_engine.image_ownership import (
+    APP_LABEL,
+    BORROWED_IMAGE_PREFIX,
+    describe_engine_image,
+    find_image_access_problem,
+)
 from iarnet.docker_engine.raw_requests import send_engine_request
-from iarnet.docker_engine.registries import require_allowed_registry
-from iarnet.errors import Conflict, IarnetError, ImageUnavailable, InsufficientCapacity, ProviderUnavailable
+from iarnet.docker_engine.registries import push_image, require_allowed_registry
+from iarnet.errors import (
+    Conflict,
+    IarnetError,
+    ImageUnavailable,
+    InsufficientCapacity,
+    InvalidUrl,
+    ProviderUnavailable,
+)
 from iarnet.models.image import is_image_name, is_locally_built
 from iarnet.models.quantity import format_size
-from iarnet.models.registry import parse_registry
+from iarnet.models.registry import ImageDescription, RegistryCredential, parse_registry
 from iarnet.models.sharing import ImagePolicy
 from iarnet.providers.base import ImageSource, LayerSource
 from iarnet.providers.docker.container_spec import OWNER_LABEL
@@ -50,12 +62,14 @@ class BorrowedImages:
     owner shares it. Knowing a digest is not enough (decision 0113). An incomplete image has the tag `TAG-DEPTH`.
 
     Attributes:
+        name: Identifies the borrower; see `ImageNamespace`.
         lock_name: Returns the lock that everyone holds who pulls an image name to this engine.
     """
 
     def __init__(self, engine: DockerEngineClient, owner: str, policy: ImagePolicy, allowlist: HostAllowlist) -> None:
         self._engine = engine
         self._owner = owner
+        self.name = _hash(owner)
         self._repository = name_borrower_repository(owner)
         self._policy = policy
         self._allowlist = allowlist
@@ -72,9 +86,7 @@ class BorrowedImages:
     async def ensure(self, image: str, source: ImageSource | None) -> None:
         """Make the image available to the borrower. Raises `InsufficientCapacity`, or like `ImageFetcher.ensure`."""
         tag = self.get_tag(image)
-        self._pending[tag] = None
-        if len(self._pending) > _MAX_TAGS:
-            del self._pending[next(iter(self._pending))]
+        self._mark_pending(tag)
         if await self._engine.has_image(tag):
             return
         async with self._fetch_lock:
@@ -105,6 +117,55 @@ class BorrowedImages:
             return found
         raise self._unavailable_error(image)
 
+    async def pin_image(self, image: str) -> tuple[str, dict[str, Any]]:
+        """Fetch a base image. See `ImageNamespace.pin_image`."""
+        await self.ensure(image, None)
+        if not (found := await self._engine.inspect_image(self.get_tag(image))):
+            raise self._unavailable_error(image)
+        # The borrower could replace `image` once it is checked, but cannot send one whose name has a space.
+        pinned = f"pinned {found['Id']}"
+        await self._add_tag(found["Id"], pinned)
+        self._mark_pending(self.get_tag(pinned))
+        return self.get_tag(pinned), found
+
+    async def admit(self, image: str) -> None:
+        """Count an image that was built under `get_tag`, or remove it and raise `InsufficientCapacity`."""
+        self._mark_pending(self.get_tag(image))
+        async with self._fetch_lock:
+            await self._enforce_limit(image)
+
+    async def describe(self, image: str) -> ImageDescription | None:
+        """Describe the borrower's image, or return None."""
+        found = await self._engine.inspect_image(self.get_tag(image))
+        return describe_engine_image(image, found | {"RepoTags": [image]}) if found else None
+
+    async def export(self, image: str) -> AsyncGenerator[bytes, None]:
+        """Stream the borrower's image as a `docker save` archive with the engine's tag. Raises `ImageUnavailable`."""
+        if not await self._engine.has_image(self.get_tag(image)):
+            raise self._unavailable_error(image)
+        async with aclosing(self._engine.export_image(self.get_tag(image))) as chunks:
+            async for chunk in chunks:
+                yield chunk
+
+    async def push(self, image: str, target: str, credential: RegistryCredential | None) -> None:
+        """Push the borrower's image, never with a credential of the engine's owner.
+
+        Raises:
+            InvalidUrl: The registry is private, and the owner does not allow it.
+            ImageUnavailable: The image is missing, `target` names another image, or the registry refused the push.
+        """
+        try:
+            await require_allowed_registry(target, self._allowlist)
+        except InvalidUrl as error:
+            error.hint = f"Add {parse_registry(target)} to builds.allowed_hosts on the peer that builds."
+            raise
+        if not (found := await self.describe(image)):
+            raise self._unavailable_error(image)
+        if (existing := await self._engine.inspect_image(target)) and existing["Id"] != found.id:
+            hint = "Use another path in builds.registry, or ask the peer's operator to remove that image."
+            raise ImageUnavailable(f"The peer's engine has another image named {target}.", where=target, hint=hint)
+        await push_image(self._engine, self.get_tag(image), target, credential, use_login=False)
+
     async def share(self, image: str) -> None:
         """Give the borrower an image of the engine's owner, if it exists."""
         if await self._engine.has_image(image):
@@ -118,6 +179,11 @@ class BorrowedImages:
         """Remove the borrower's images, except those in use and, optionally, those not yet deployed."""
         tags = await self._list_tags()
         await self._remove_tags([tag for tag in tags if not (keep_pending and tag.startswith((*self._pending,)))])
+
+    def _mark_pending(self, tag: str) -> None:
+        self._pending[tag] = None
+        if len(self._pending) > _MAX_TAGS:
+            del self._pending[next(iter(self._pending))]
 
     async def _list_tags(self, filters: dict[str, str] | None = None) -> dict[str, dict[str, Any]]:
         """Return the `docker images` data of the borrower's images by tag, oldest first."""

@@ -131,13 +131,16 @@ class LayeredImage:
 class ImageArchive(LayeredImage):
     """A `docker save` archive of one image."""
 
-    def __init__(self, archive: IO[bytes]) -> None:
-        """Read the manifest. Blocks. Raises `ImageUnavailable` unless the archive holds exactly one image."""
+    def __init__(self, archive: IO[bytes], tags: Sequence[str] = ()) -> None:
+        """Read the manifest. Blocks. Raises `ImageUnavailable` unless the archive holds exactly one image.
+
+        `tags` replace those of the archive, except in `read_all`.
+        """
         archive.seek(0)
         try:
             with tarfile.open(fileobj=archive, mode="r:") as members:
                 (manifest,) = json.loads(_read_member(members, "manifest.json"))
-                super().__init__(archive, _read_member(members, manifest["Config"]), manifest["RepoTags"])
+                super().__init__(archive, _read_member(members, manifest["Config"]), tags or manifest["RepoTags"])
                 layers = zip(self.digests, manifest["Layers"], strict=True)
                 self._layers = {index: _locate_layer(members, name) for index, (_, name) in enumerate(layers)}
         except (tarfile.TarError, KeyError, ValueError, TypeError) as error:

@@ -150,7 +150,7 @@ class DockerProvider:
         self._inventory = ResourceInventory(self._engine, info.id)
         self._ports = HostPortChecker(self._engine, publish_address)
         self._images = ImageFetcher(self._slow_engine, credentials=credentials)
-        self._borrowed_images = (
+        self.borrowed_images = (
             BorrowedImages(self._slow_engine, owner, image_policy, allowlist) if image_policy else None
         )
         self._routes = LocalRoutes(self._engine, self._images, self._names, route_image)
@@ -167,8 +167,8 @@ class DockerProvider:
 
     async def ensure_image(self, image: str, source: ImageSource | None = None) -> None:
         """Transfer the image from `source` layer by layer or pull it, unless the engine has it."""
-        if self._borrowed_images:
-            await self._borrowed_images.ensure(image, source)
+        if self.borrowed_images:
+            await self.borrowed_images.ensure(image, source)
         else:
             await self._images.ensure(image, source, self._allowlist, self.info.architecture)
 
@@ -231,13 +231,13 @@ class DockerProvider:
         for volume in volumes:
             await self._volumes.remove(app, volume)
             fault_injection.crash_if_fault_armed("volume.removed")
-        if self._borrowed_images:
-            await self._borrowed_images.remove_built(app)
+        if self.borrowed_images:
+            await self.borrowed_images.remove_built(app)
         self._fence.reset(app, epoch)
 
     async def list_image_volume_paths(self, image: str) -> list[str] | None:
         """Return the image's `VOLUME` paths, or None if the engine does not have the image."""
-        found = await (self._borrowed_images or self._engine).inspect_image(image)
+        found = await (self.borrowed_images or self._engine).inspect_image(image)
         return list_image_volume_paths(found) if found else None
 
     async def measure_volumes(self, owner: str) -> dict[str, int]:
@@ -352,8 +352,8 @@ class DockerProvider:
             image_policy=images,
             clock=self._clock,
         )
-        if partition._borrowed_images:
-            partition._borrowed_images.lock_name = self._images.lock
+        if partition.borrowed_images:
+            partition.borrowed_images.lock_name = self._images.lock
         partition.gateway_container = self.gateway_container
         partition._prober = ContainerProber(partition._engine, secrets, self.gateway_container)
         return partition
@@ -380,13 +380,13 @@ class DockerProvider:
 
     async def share_image(self, image: str) -> None:
         """Tag one of the engine's images for a partition."""
-        if self._borrowed_images:
-            await self._borrowed_images.share(image)
+        if self.borrowed_images:
+            await self.borrowed_images.share(image)
 
     async def remove_images(self, *, keep_pending: bool = False) -> None:
         """Remove the tags of a partition's images."""
-        if self._borrowed_images:
-            await self._borrowed_images.remove_all(keep_pending=keep_pending)
+        if self.borrowed_images:
+            await self.borrowed_images.remove_all(keep_pending=keep_pending)
 
     async def ensure_gateway_image(self, source: ImageSource) -> None:
         """Fetch the gateway container's base image. Raises `ImageUnavailable` or `ProviderError`."""
@@ -455,8 +455,8 @@ class DockerProvider:
             publish_address=self._publish_address,
             mounts=mounts,
         ) | clamp_image_health_check(image)
-        if self._borrowed_images:
-            body["Image"] = self._borrowed_images.get_tag(spec.image)
+        if self.borrowed_images:
+            body["Image"] = self.borrowed_images.get_tag(spec.image)
             body["Labels"][IMAGE_LABEL] = spec.image
         for key in ("Entrypoint", "Cmd"):
             if body.get(key):
@@ -484,8 +484,8 @@ class DockerProvider:
 
     async def _require_image(self, image: str) -> dict[str, Any] | None:
         """Inspect a spec's image. Raise if a borrower's is missing; the engine reports any other missing one."""
-        if self._borrowed_images:
-            return await self._borrowed_images.require_image(image)
+        if self.borrowed_images:
+            return await self.borrowed_images.require_image(image)
         return await self._engine.inspect_image(image)
 
     async def _require_architecture(self, spec: InstanceSpec, architecture: str) -> None:

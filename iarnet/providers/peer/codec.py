@@ -9,6 +9,7 @@ from pydantic_core import from_json, to_json
 
 from iarnet.errors import (
     BadRequest,
+    BuildFailed,
     Conflict,
     Forbidden,
     IarnetError,
@@ -37,7 +38,16 @@ _MAX_LOG_LINES = 50
 _MAX_NUMBER = 2**56
 _CONTROL_CHARACTERS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 _COMPONENT = re.compile(r"[a-z0-9-]{1,40}")
-_PROVIDER_ERRORS = (BadRequest, Conflict, Forbidden, InstanceFailed, InsufficientCapacity, NotFound, ProviderError)
+_PROVIDER_ERRORS = (
+    BadRequest,
+    BuildFailed,
+    Conflict,
+    Forbidden,
+    InstanceFailed,
+    InsufficientCapacity,
+    NotFound,
+    ProviderError,
+)
 _VERSION_HINT = "Check that both nodes run the same release of IARNet."
 
 
@@ -116,7 +126,7 @@ def translate_error(error: IarnetError, provider_id: str) -> IarnetError:
         return ProviderUnavailable(error.message, where=provider_id, hint=hint)
     if not isinstance(error, _PROVIDER_ERRORS):
         return ProviderError(error.message, where=provider_id, hint=error.hint or "See the log of that node.")
-    error.where = error.where if isinstance(error, InstanceFailed | BadRequest) else provider_id
+    error.where = error.where if isinstance(error, InstanceFailed | BadRequest | BuildFailed) else provider_id
     error.component = error.component if _COMPONENT.fullmatch(error.component) else ""
     # A deployment applies these as overrides, so a peer could change any setting of the application with them.
     key = f"{error.component}.port"

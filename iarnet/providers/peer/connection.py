@@ -52,16 +52,16 @@ class PeerConnection:
 
     async def call(self, method: Call[Arguments, Result], arguments: Arguments, *, extra_s: float = 0) -> Result:
         """Call a method and return its validated result. `extra_s` extends the method's timeout."""
-        async with self.guard():
-            reply = await self._calls.call(
-                self._node_id,
-                method.name,
-                encode_arguments(arguments),
-                provider_id=self._remote_id,
-                timeout_s=method.timeout_s + extra_s,
-            )
+        reply = await self.send_request(method.name, arguments, method.timeout_s + extra_s)
         result: Result = decode_reply(method.result, reply, self.provider_id)
         return result
+
+    async def send_request(self, name: str, arguments: Value, timeout_s: float) -> bytes:
+        """Call a method and return its reply, which is not yet validated."""
+        async with self.guard():
+            return await self._calls.call(
+                self._node_id, name, encode_arguments(arguments), provider_id=self._remote_id, timeout_s=timeout_s
+            )
 
     @asynccontextmanager
     async def open_stream(self, name: str, arguments: Value) -> AsyncIterator["GuardedStream"]:

@@ -26,7 +26,7 @@ from iarnet.providers.peer.codec import encode_result, invalid_reply_error
 from iarnet.providers.peer.connection import GuardedStream, PeerConnection
 from iarnet.providers.peer.methods import ENSURE_IMAGE, ImageArguments
 
-_MAX_IMAGE_BYTES = 64 << 30
+MAX_IMAGE_BYTES = 64 << 30
 _DISK_RESERVE_BYTES = 1 << 30
 _MAX_CONFIG_BYTES = 1 << 20
 _MAX_ID_BYTES = 128
@@ -66,7 +66,7 @@ class BorrowerImage:
     def __init__(self, stream: PeerStream, image: str) -> None:
         self._stream = stream
         self._image = image
-        self._remaining_bytes = _MAX_IMAGE_BYTES
+        self._remaining_bytes = MAX_IMAGE_BYTES
 
     async def has_image(self, image: str) -> bool:
         """Ask whether the borrower has the image."""
@@ -89,7 +89,7 @@ class BorrowerImage:
             if max_bytes < 0:
                 message = f"Layer {index + 1} of image {self._image} is too large."
                 raise InsufficientCapacity(message, where=self._image, hint="Make the image smaller.")
-            await asyncio.to_thread(_append, chunk, file, found)
+            await asyncio.to_thread(append_chunk, chunk, file, found)
         if f"sha256:{found.hexdigest()}" != digest:
             raise ImageUnavailable(
                 f"Layer {index + 1} of image {self._image} is corrupt: its digest is sha256:{found.hexdigest()} "
@@ -104,7 +104,7 @@ class BorrowerImage:
             layered = LayeredImage(file, await self.read_config(), [image])
             for index in range(layered.layer_count):
                 with layered.append_layer(index):
-                    await self.download_layer(index, layered.digests[index], file, _MAX_IMAGE_BYTES)
+                    await self.download_layer(index, layered.digests[index], file, MAX_IMAGE_BYTES)
             chunks = layered.read_complete()
             while (chunk := await asyncio.to_thread(next, chunks, None)) is not None:
                 yield chunk
@@ -199,11 +199,12 @@ class _ImageSender:
         return self._archive
 
 
-def _append(chunk: bytes, file: IO[bytes], digest: "hashlib._Hash") -> None:
-    """Write a chunk, unless that would leave the owner's own processes without temporary space."""
+def append_chunk(chunk: bytes, file: IO[bytes], digest: "hashlib._Hash | None" = None) -> None:
+    """Write a chunk, unless that would leave this machine's other processes without temporary space."""
     disk = shutil.disk_usage(gettempdir())
     if disk.free - len(chunk) < min(_DISK_RESERVE_BYTES, disk.total // 20):
-        hint = "Free space in the temporary directory of the provider's node."
-        raise ImageUnavailable("The provider's node has no space for the image.", where="TMPDIR", hint=hint)
-    digest.update(chunk)
+        hint = "Free space in the temporary directory of that node."
+        raise ImageUnavailable("The receiving node has no space for the transfer.", where="TMPDIR", hint=hint)
+    if digest:
+        digest.update(chunk)
     file.write(chunk)

@@ -1,0 +1,136 @@
+"""Connects the builders: those that this node uses, and those with which it builds for other members."""
+
+from functools import partial
+
+from iarnet.builds.docker import DockerBuilder
+from iarnet.builds.peer import PeerBuilder
+from iarnet.builds.pool import BuildEngine, BuilderPool
+from iarnet.config.settings import Settings
+from iarnet.docker_engine.client import EngineAddress
+from iarnet.models.image import PeerBuildRequest
+from iarnet.models.provider import ProviderInfo
+from iarnet.network.base import PeerCalls, PeerMethods
+from iarnet.providers.base import ImageNamespace, Providers
+from iarnet.providers.docker.provider import DockerProvider
+from iarnet.registries.credentials import RegistryCredentials
+from iarnet.runtime.ssrf_guard import HostAllowlist
+from iarnet.secrets.encrypted_store import EncryptedSecretStore
+from iarnet.sharing.scoped_provider import MemberScopes
+from iarnet.sources.base import SourceStore
+from iarnet.store.base import Clock, Store
+from workers.wiring.analysis import create_downloader
+
+
+def create_builder_pool(
+    settings: Settings,
+    store: Store,
+    sources: SourceStore,
+    secrets: EncryptedSecretStore,
+    *,
+    providers: Providers,
+    calls: PeerCalls,
+    clock: Clock,
+) -> BuilderPool:
+    """Create the pool of a node's builders. Registered engines come before peers, and each kind is sorted by ID."""
+
+    async def list_remote_engines() -> list[BuildEngine]:
+        states = sorted(await store.providers.list_states(), key=lambda state: state.info.id)
+        active = {state.info.id for state in states if state.status == "active"}
+        engines = [p for p in providers.all() if isinstance(p, DockerProvider) and p.info.is_remote_engine]
+        addresses: list[tuple[ProviderInfo, EngineAddress | PeerBuilder]] = [
+            (engine.info, engine.connection) for engine in sorted(engines, key=lambda engine: engine.info.id)
+        ]
+        for info in (state.info for state in states):
+            if info.is_peer_builder and info.home == settings.node_name:
+                addresses.append((info, create_peer_builder(settings, sources, secrets, clock, calls, info)))
+        return [BuildEngine(info.id, address, info.architecture, info.id in active) for info, address in addresses]
+
+    return BuilderPool(partial(create_builder, settings, sources, secrets, clock), list_remote_engines)
+
+
+def create_builder(
+    settings: Settings, sources: SourceStore, secrets: EncryptedSecretStore, clock: Clock, address: EngineAddress
+) -> DockerBuilder:
+    """Create the image builder of an engine, with the configured limits."""
+    builds = settings.builds
+    return DockerBuilder(
+        address,
+        sources,
+        create_downloader(settings),
+        clock=clock,
+        allowlist=HostAllowlist(builds.allowed_hosts),
+        credentials=RegistryCredentials(secrets).find,
+        frontends=builds.frontends,
+        network=builds.network,
+        args=builds.args,
+        base_images=builds.base_images,
+        ca_bundle=builds.ca_bundle,
+        proxy=builds.proxy,
+        timeout_s=builds.timeout_s,
+        min_free_bytes=settings.system_reserve.storage_bytes,
+        data_dir=settings.data_dir,
+        redact=secrets.redact,
+    )
+
+
+def create_peer_builder(
+    settings: Settings,
+    sources: SourceStore,
+    secrets: EncryptedSecretStore,
+    clock: Clock,
+    calls: PeerCalls,
+    info: ProviderInfo,
+) -> PeerBuilder:
+    """Create the builder for a peer's provider. It does not attach the provider, which would start a monitor."""
+    from iarnet.providers.peer.builds import PeerBuildClient
+    from iarnet.providers.peer.connection import PeerConnection
+
+    builds = settings.builds
+    return PeerBuilder(
+        PeerBuildClient(PeerConnection(calls, node_id=info.node_id, remote_id=info.remote_id, provider_id=info.id)),
+        sources,
+        clock=clock,
+        credentials=RegistryCredentials(secrets).find,
+        args=builds.args,
+        base_images=builds.base_images,
+        timeout_s=builds.timeout_s,
+        redact=secrets.redact,
+    )
+
+
+def register_build_methods(
+    methods: PeerMethods,
+    scopes: MemberScopes,
+    settings: Settings,
+    *,
+    sources: SourceStore,
+    pool: BuilderPool,
+    clock: Clock,
+) -> None:
+    """Answer other members' requests for builds, which are refused unless `sharing.builds` is on."""
+    from iarnet.sharing.builds import BorrowedBuilds
+
+    builds = settings.builds
+
+    def create(address: EngineAddress, namespace: ImageNamespace, build: PeerBuildRequest) -> DockerBuilder:
+        # A borrower gets neither this node's credentials, build arguments and frontends, nor the host's network.
+        return DockerBuilder(
+            address,
+            sources,
+            create_downloader(settings),
+            clock=clock,
+            network="none" if builds.network == "none" else "",
+            args=build.args,
+            base_images=build.base_images,
+            ca_bundle=builds.ca_bundle,
+            proxy=builds.proxy,
+            timeout_s=builds.timeout_s,
+            min_free_bytes=settings.system_reserve.storage_bytes,
+            data_dir=settings.data_dir,
+            namespace=namespace,
+        )
+
+    service = BorrowedBuilds(
+        scopes, settings.sharing, create, lock_target=pool.lock_target, timeout_s=builds.timeout_s
+    )
+    service.register(methods)
