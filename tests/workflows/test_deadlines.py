@@ -47,7 +47,7 @@ STREAMS = {"asyncio.open_connection", "asyncio.open_unix_connection", "grpc.aio.
 """Calls that have no timeout of their own."""
 
 CALLS_WITHOUT_TIMEOUT = {
-    ("iarnet/providers/kubernetes/traffic_admission.py", "_try_connect"): "inside `asyncio.timeout`",
+    ("iarnet/providers/kubernetes/traffic_admission.py", "_try_connect"): "runs inside a timeout block",
     ("iarnet/analysis_service/grpc_client.py", "_call"): "the RPC uses `analysis.timeout_s`",
     ("iarnet/gateway/envoy/process/remote.py", "_relay_xds"): "connects to a local socket of this process",
     ("iarnet/gateway/tunnels/relays.py", "_accepts_connections"): "runs inside a timeout block",
