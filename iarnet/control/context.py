@@ -1,4 +1,4 @@
-"""What the exchange of control records and adoption share."""
+"""The dependencies that the exchange of control records and adoption share."""
 
 from dataclasses import dataclass
 
