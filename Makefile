@@ -11,7 +11,7 @@ QUICKSTART_kubernetes = cluster.kubernetes
 
 .DEFAULT_GOAL := help
 .PHONY: help venv machine machine-down check protos quick test test-all bench chaos fuzz up down cluster cluster-down clean
-.PHONY: build docker-build install
+.PHONY: web web-types build docker-build install
 # The virtual environment and the images build in parallel.
 MAKEFLAGS += --jobs=2
 
@@ -33,6 +33,12 @@ check: venv ## run the linters, type checker and import rules
 protos: venv ## regenerate iarnet/rpc from proto/
 	@.venv/bin/python -m grpc_tools.protoc -I iarnet/rpc=proto --python_out=. --pyi_out=. proto/*.proto
 	@.venv/bin/python -m grpc_tools.protoc -I iarnet/rpc=proto --grpc_python_out=. proto/analysis.proto
+
+web: ## build the web console into api/console/static
+	@$(PYTHON) setup/console.py build
+
+web-types: venv ## regenerate web/src/api/schema.d.ts from the OpenAPI document
+	@$(PYTHON) setup/console.py types
 
 quick: ## run the linters and unit tests, without Docker (ARGS="-k word")
 	@$(PYTHON) setup/verify.py quick $(ARGS)

@@ -1,15 +1,18 @@
 """FastAPI application factory for a node's HTTP API."""
 
 import asyncio
+from functools import cache
 from typing import Any
 
 from fastapi import APIRouter, FastAPI
 from fastapi.openapi.utils import get_openapi
 from fastapi.routing import APIRoute
 from starlette.middleware import Middleware
+from starlette.routing import BaseRoute
 
 from api import errors
 from api.access import Authenticator, create_authenticator
+from api.console.middleware import ConsoleMiddleware
 from api.context import ApiContext
 from api.middleware.auth import AuthMiddleware
 from api.middleware.body_limit import BodyLimitMiddleware
@@ -124,17 +127,14 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
         context: Dependencies of the routes.
         authenticate: Identifies the callers. By default, only the node's token is accepted.
     """
-    routes = [deny_if_undeclared(route) for router in ROUTERS for route in router.routes]
+    routes = _list_routes()
     app = FastAPI(
-        title="IARNet",
-        description=DESCRIPTION,
-        version="1",
-        openapi_tags=TAGS,
         openapi_url=None,
         redirect_slashes=False,
         middleware=[
             Middleware(TemporalUiMiddleware, token=context.token, origin=context.temporal_ui),
             Middleware(RequestLogMiddleware),
+            Middleware(ConsoleMiddleware, allowed_hosts=context.allowed_hosts),
             Middleware(
                 AuthMiddleware,
                 token=context.token,
@@ -150,25 +150,22 @@ def create_app(context: ApiContext, authenticate: Authenticator | None = None) -
     errors.install_error_handlers(app)
     # `include_router` would rebuild every route, which takes longer than the rest of startup.
     app.router.routes.extend(routes)
-    app.openapi = lambda: _build_openapi(app)  # type: ignore[method-assign]
+    app.openapi = cache(build_openapi)  # type: ignore[method-assign]
     return app
 
 
-def _build_openapi(app: FastAPI) -> dict[str, Any]:
-    """Return the OpenAPI schema, extended with the error model and bearer authentication."""
-    if app.openapi_schema is None:
-        schema = get_openapi(
-            title=app.title,
-            version=app.version,
-            description=app.description,
-            tags=app.openapi_tags,
-            routes=app.routes,
-        )
-        parts = schema["components"]
-        parts["schemas"] |= {"ProblemDetails": errors.ProblemDetails.model_json_schema()}
-        parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
-        schema["security"] = [{"token": []}]
-        for path in list_public_paths(app.routes):
-            schema["paths"][path]["get"]["security"] = []
-        app.openapi_schema = tighten_openapi_schema(schema)
-    return app.openapi_schema
+def build_openapi() -> dict[str, Any]:
+    """Return the OpenAPI document, extended with the error model and bearer authentication."""
+    routes = _list_routes()
+    schema = get_openapi(title="IARNet", version="1", description=DESCRIPTION, tags=TAGS, routes=routes)
+    parts = schema["components"]
+    parts["schemas"] |= {"ProblemDetails": errors.ProblemDetails.model_json_schema()}
+    parts["securitySchemes"] = {"token": {"type": "http", "scheme": "bearer"}}
+    schema["security"] = [{"token": []}]
+    for path in list_public_paths(routes):
+        schema["paths"][path]["get"]["security"] = []
+    return tighten_openapi_schema(schema)
+
+
+def _list_routes() -> list[BaseRoute]:
+    return [deny_if_undeclared(route) for router in ROUTERS for route in router.routes]

@@ -3,8 +3,12 @@
 The checks stop a foreign web page from reaching the node through an authorized user's browser (DNS rebinding,
 cross-site requests). The documentation cookie grants access to the documentation only: browsers send a host's cookies
 to all of its ports, so deployed applications can read it.
+
+A browser cannot set headers on a WebSocket, so it offers the subprotocols `iarnet.v1` and `iarnet.token.TOKEN`, with
+the token in unpadded base64url. Only the first is selected, so the response does not repeat the token.
 """
 
+import base64
 import hmac
 import ipaddress
 from dataclasses import dataclass, field
@@ -24,6 +28,8 @@ from iarnet.models.access import ANONYMOUS, Principal
 _DOCS_READER = Principal(name="docs-reader", actions=frozenset({"docs.read"}))
 DOCS_COOKIE = "iarnet_docs"
 DEFAULT_PORTS = {"http": "80", "https": "443"}
+SUBPROTOCOL = "iarnet.v1"
+_TOKEN_SUBPROTOCOL = "iarnet.token."
 
 
 @dataclass(frozen=True)
@@ -47,6 +53,8 @@ class AuthMiddleware:
         outcome = ANONYMOUS if scope["path"] in self.public_paths else self._check_request(request)
         if isinstance(outcome, Principal):
             scope["user"] = outcome
+            if SUBPROTOCOL in scope.get("subprotocols", ()):
+                send = _with_subprotocol(send)
             return await self.app(scope, receive, self._with_docs_cookie(request, send))
         error = outcome
         if scope["type"] == "websocket":
@@ -55,12 +63,10 @@ class AuthMiddleware:
         return await (page or problem_response(error))(scope, receive, send)
 
     def _check_request(self, request: HTTPConnection) -> Principal | IarnetError:
-        host = request.headers.get("host", "")
-        if not self._is_allowed_host(host):
-            hint = "Use the address that `iarnet up` prints, or add the hostname to `allowed_hosts`."
-            return Forbidden("The Host header is not allowed.", where="Host", hint=hint)
+        if error := check_host(request, self.allowed_hosts):
+            return error
         origin = request.headers.get("origin")
-        if origin is not None and not _is_same_origin(origin, host):
+        if origin is not None and not _is_same_origin(origin, request.headers.get("host", "")):
             hint = "Browsers may call the API only from the node's own origin."
             return Forbidden("Cross-origin requests are not allowed.", where="Origin", hint=hint)
         principal = self._identify_principal(request)
@@ -69,16 +75,13 @@ class AuthMiddleware:
             return Unauthorized("Missing or invalid token.", where="Authorization", hint=hint)
         return principal
 
-    def _is_allowed_host(self, host: str) -> bool:
-        name = _hostname(host)
-        allowed = {host.lower() for host in self.allowed_hosts if host}
-        return name == "localhost" or name in allowed or _is_loopback(name)
-
     def _identify_principal(self, request: HTTPConnection) -> Principal | None:
         scheme, _, presented = request.headers.get("authorization", "").partition(" ")
         if scheme.lower() == "bearer" and (principal := self.authenticate(presented.strip())):
             return principal
-        if request.scope.get("method") != "GET":
+        if request.scope["type"] == "websocket":
+            return self.authenticate(_read_subprotocol_token(request.scope))
+        if request.scope["method"] != "GET":
             return None
         if principal := self.authenticate(request.query_params.get("token", "")):
             return principal
@@ -101,8 +104,35 @@ class AuthMiddleware:
         return with_cookie
 
 
+def check_host(request: HTTPConnection, allowed_hosts: tuple[str, ...]) -> Forbidden | None:
+    """Return an error unless the `Host` header names a loopback address or one of `allowed_hosts`."""
+    name = _hostname(request.headers.get("host", ""))
+    if name == "localhost" or name in {host.lower() for host in allowed_hosts if host} or _is_loopback(name):
+        return None
+    hint = "Use the address that `iarnet up` prints, or add the hostname to `allowed_hosts`."
+    return Forbidden("The Host header is not allowed.", where="Host", hint=hint)
+
+
+def _read_subprotocol_token(scope: Scope) -> str:
+    offered = (name for name in scope.get("subprotocols", ()) if name.startswith(_TOKEN_SUBPROTOCOL))
+    encoded = next(offered, "").removeprefix(_TOKEN_SUBPROTOCOL)
+    try:
+        return base64.urlsafe_b64decode(f"{encoded}==").decode()
+    except ValueError:
+        return ""
+
+
+def _with_subprotocol(send: Send) -> Send:
+    """Select the subprotocol when a route accepts; a browser closes the connection if none is selected."""
+
+    async def with_subprotocol(message: Message) -> None:
+        await send({**message, "subprotocol": SUBPROTOCOL} if message["type"] == "websocket.accept" else message)
+
+    return with_subprotocol
+
+
 def _is_documentation(path: str) -> bool:
-    return path in ("/", "/docs", "/openapi.json") or path.startswith("/docs/")
+    return path in ("/docs", "/openapi.json") or path.startswith("/docs/")
 
 
 def _is_same_origin(origin: str, host: str) -> bool:

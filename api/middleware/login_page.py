@@ -3,7 +3,6 @@
 from starlette.requests import HTTPConnection
 from starlette.responses import HTMLResponse
 
-_PAGES = ("/", "/docs")
 _PAGE = """<!doctype html>
 <html lang="en">
 <head>
@@ -31,7 +30,7 @@ _CONTENT_SECURITY_POLICY = "default-src 'none'; style-src 'unsafe-inline'; form-
 
 def login_page_response(request: HTTPConnection) -> HTMLResponse | None:
     """Return the login page for a browser request to the documentation, otherwise None."""
-    if request.url.path not in _PAGES or "text/html" not in request.headers.get("accept", ""):
+    if request.url.path != "/docs" or "text/html" not in request.headers.get("accept", ""):
         return None
     return HTMLResponse(
         _PAGE, 401, {"Content-Security-Policy": _CONTENT_SECURITY_POLICY, "WWW-Authenticate": "Bearer"}

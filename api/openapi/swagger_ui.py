@@ -7,7 +7,7 @@ from importlib.resources import files
 
 import fastapi_offline
 from fastapi import APIRouter, Request
-from fastapi.responses import HTMLResponse, JSONResponse, RedirectResponse, Response
+from fastapi.responses import HTMLResponse, JSONResponse, Response
 from starlette.staticfiles import StaticFiles
 
 from api.permissions import require
@@ -42,11 +42,6 @@ _CONTENT_SECURITY_POLICY = (
 
 router = APIRouter(include_in_schema=False, dependencies=[require("docs.read", "node")])
 _FILES = StaticFiles(directory=str(files(fastapi_offline) / "static"))
-
-
-@router.get("/")
-async def _redirect_to_docs() -> RedirectResponse:
-    return RedirectResponse("/docs")
 
 
 @router.get("/docs")

@@ -14,7 +14,7 @@ async def test_only_health_route_is_public(app: FastAPI, anonymous_client: httpx
             assert response.status_code in expected, f"{method} {path}"
 
 
-@pytest.mark.parametrize("path", ["/docs", "/openapi.json", "/docs/files/swagger-ui.css", "/nothing", "/"])
+@pytest.mark.parametrize("path", ["/docs", "/openapi.json", "/docs/files/swagger-ui.css", "/nothing", "/uix"])
 async def test_documentation_and_unknown_paths_require_token(anonymous_client: httpx.AsyncClient, path: str) -> None:
     response = await anonymous_client.get(path)
     assert response.status_code == 401
@@ -25,14 +25,11 @@ async def test_documentation_and_unknown_paths_require_token(anonymous_client: h
 
 async def test_browser_gets_login_page(anonymous_client: httpx.AsyncClient) -> None:
     browser_headers = {"Accept": "text/html,*/*;q=0.8"}
-    for path in ("/", "/docs"):
-        page = await anonymous_client.get(path, headers=browser_headers)
-        assert (page.status_code, '<form action="/docs">' in page.text) == (401, True)
+    page = await anonymous_client.get("/docs", headers=browser_headers)
+    assert (page.status_code, '<form action="/docs">' in page.text) == (401, True)
     assert (await anonymous_client.get("/api/v1/node", headers=browser_headers)).json()["code"] == "Unauthorized"
     opened = await anonymous_client.get("/docs", params={"token": TOKEN}, headers=browser_headers)
     assert opened.is_success
-    anonymous_client.cookies.update(opened.cookies)
-    assert (await anonymous_client.get("/", headers=browser_headers)).headers["location"] == "/docs"
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,120 @@
+"""Fixtures for browser tests of the console. See README.md in this directory."""
+
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, BrowserContext, Page
+
+from tests.console.browser import DESKTOP, LOCALES, PHONE, TIMEOUT_MS, BrowserErrors, launch_chromium, run_setup
+from tests.contract.docker_engine import engine_url
+from tests.e2e.harness import NodeProcess, run_node
+
+SCREENSHOT_VARIANTS = (
+    ("light", "en", DESKTOP),
+    ("dark", "en", DESKTOP),
+    ("light", "zh", DESKTOP),
+    ("dark", "zh", PHONE),
+    ("light", "en", PHONE),
+)
+
+
+@pytest.fixture(scope="session")
+def docker_url() -> str:
+    return engine_url()
+
+
+@pytest.fixture(scope="session")
+def built_console() -> None:
+    """Build the console if its sources have changed, and install axe-core."""
+    run_setup("install")
+    run_setup("build")
+
+
+@pytest.fixture(scope="package")
+def node(tmp_path_factory: pytest.TempPathFactory, docker_url: str) -> Iterator[NodeProcess]:
+    """Start one node for the tests of this directory. Each test uses its own applications."""
+    with run_node(tmp_path_factory.mktemp("node"), docker_url) as made:
+        yield made
+
+
+@pytest.fixture
+def own_node(tmp_path: Path, docker_url: str) -> Iterator[NodeProcess]:
+    """Start a node for a test that needs an empty one, or that stops it."""
+    with run_node(tmp_path / "node", docker_url) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def browser(built_console: None) -> Iterator[Browser]:
+    """Run Chromium for one file. With a wider scope, Playwright's event loop would break later asyncio tests."""
+    with launch_chromium() as launched:
+        yield launched
+
+
+@pytest.fixture
+def browser_errors() -> BrowserErrors:
+    """Collect the errors of the test's pages. Any that the test has not allowed fails it."""
+    return BrowserErrors()
+
+
+@pytest.fixture
+def open_page(
+    request: pytest.FixtureRequest, browser: Browser, browser_errors: BrowserErrors
+) -> Iterator[Callable[..., Page]]:
+    """Return a function that opens a page in a new browser profile, by default signed in to the shared node."""
+    contexts: list[BrowserContext] = []
+
+    def open_console(
+        path: str = "/ui/",
+        *,
+        node: NodeProcess | None = None,
+        theme: str = "light",
+        language: str = "en",
+        width: int = DESKTOP,
+        signed_in: bool = True,
+    ) -> Page:
+        target: NodeProcess = node or request.getfixturevalue("node")
+        context = browser.new_context(
+            base_url=target.url,
+            color_scheme="dark" if theme == "dark" else "light",
+            locale=LOCALES[language],
+            viewport={"width": width, "height": 844 if width == PHONE else 900},
+            permissions=["clipboard-read", "clipboard-write"],
+        )
+        contexts.append(context)
+        context.set_default_timeout(TIMEOUT_MS)
+        browser_errors.watch(context, target.url)
+        page = context.new_page()
+        page.goto(f"{path}#token={target.token}" if signed_in else path)
+        return page
+
+    yield open_console
+    for context in contexts:
+        context.close()
+    assert not browser_errors.list_unexpected(), "\n".join(browser_errors.list_unexpected())
+
+
+@pytest.fixture
+def page(node: NodeProcess, open_page: Callable[..., Page]) -> Page:
+    """Open the overview, signed in to `node`. `page.goto("/ui/apps")` takes a path."""
+    return open_page(node=node)
+
+
+@pytest.fixture
+def take_screenshots(open_page: Callable[..., Page]) -> Callable[..., None]:
+    """Return a function that saves a path in each variant, if IARNET_TEST_SCREENSHOTS names a directory.
+
+    `prepare` receives each page and its language, waits for the content and may open a dialog.
+    """
+
+    def take(name: str, path: str, prepare: Callable[[Page, str], object], node: NodeProcess | None = None) -> None:
+        directory = os.environ.get("IARNET_TEST_SCREENSHOTS")
+        for theme, language, width in SCREENSHOT_VARIANTS if directory else ():
+            page = open_page(path, node=node, theme=theme, language=language, width=width)
+            prepare(page, language)
+            page.screenshot(path=f"{directory}/{name}-{theme}-{language}-{width}.png", animations="disabled")
+            page.context.close()
+
+    return take
